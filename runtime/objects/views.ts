@@ -154,8 +154,10 @@ export class Views {
 
   /** Call periodically: other threads may be waiting for a checkpoint, or the data may have shrunk. */
   maintain(): void {
-    this.compaction.maintain();
     this.#time.maintain();
+    // The first trim after a restart reads earlier checkpoints from the file. It must not delay the start.
+    if (this.isOpening && this.hosted.byId.size <= 1) return;
+    this.compaction.maintain();
     this.compactSoon();
   }
 

@@ -14,12 +14,18 @@ import {
   GROWTH_OF,
   NEXT_DEADLINE,
 } from '../../runtime/objects/base/state-growth.ts';
-import { TABLE_HOOKS, type TableHooks } from '../../runtime/objects/base/table-state.ts';
+import {
+  APPLY_TO_TABLE,
+  TABLE_HOOKS,
+  type TableHooks,
+} from '../../runtime/objects/base/table-state.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
+import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
 import type { MapChange } from '../base/change-types.ts';
 import { contentOf, forReader, toStored } from '../base/stored-value.ts';
 import type { Follower, ViewEntries } from '../tables/table-access.ts';
 import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
+import { tryApplyEncodedSet } from './encoded-set.ts';
 import { indexFollower } from './index-follower.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
@@ -79,6 +85,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   protected readonly valueCodec: ValueCodec<V> | undefined;
   /** True if keys and values need no conversion: the map is unsorted, in memory, and has no codec. */
   protected readonly isPlain: boolean;
+  /** @internal False if an application's class overrides apply(), and so has to see every operation. */
+  protected hasBuiltInApply = this.apply === MapView.prototype.apply;
   /** Undefined until the map has a deadline, and always in a snapshot, where nothing expires. */
   protected expiry: MapExpiry<K> | undefined;
   /** Creates empty indexes. Returns undefined if the map was opened without `indexes`. */
@@ -100,7 +108,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.stored = entries;
     // The view may use operations without copying them, unless a subclass overrides apply() and could
     // modify them.
-    this.ownsOperations = this.apply === MapView.prototype.apply;
+    this.ownsOperations = this.hasBuiltInApply;
     const { codec, indexes, values = where } = checkMapOptions<K, V>('a map', binding.options);
     if (values !== where) throw invalid('values', values, `'${where}' for this type of map`);
     this.valueCodec = codec;
@@ -242,6 +250,12 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   /** @internal */
   [TABLE_HOOKS](): TableHooks | undefined {
     return this.#hasValues ? (this.#tableHooks ??= this.#createTableHooks()) : undefined;
+  }
+
+  /** @internal Indexes need the decoded value. */
+  [APPLY_TO_TABLE](operation: EncodedBytes, { position }: ApplyContext): boolean {
+    if (!this.hasBuiltInApply || this.indexes !== undefined) return false;
+    return tryApplyEncodedSet(this.stored, operation, position);
   }
 
   /** @internal */

@@ -4,7 +4,11 @@ import { unknownFormat } from '../../common/unknown-format.ts';
 import type { TextWindow } from '../../runtime/objects/values/text-window.ts';
 import { decodeShaped, decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { type Shape, shapeOf } from '../../runtime/objects/values/value-decoder.ts';
-import { SHORT_TEXT, SHORT_TEXT_MAX } from '../../runtime/objects/values/value-format.ts';
+import {
+  type EncodedBytes,
+  SHORT_TEXT,
+  SHORT_TEXT_MAX,
+} from '../../runtime/objects/values/value-format.ts';
 import { toStored } from '../base/stored-value.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import { NEVER } from '../map/versioned-entries.ts';
@@ -53,7 +57,10 @@ export class EntryTable implements NumberedEntries {
 
   find(key: unknown): number {
     if (typeof key === 'symbol' || typeof key === 'function') return -1;
-    const { bytes: wanted, start, end } = layout.encodeTableKey(key);
+    return this.findEncoded(layout.encodeTableKey(key));
+  }
+
+  findEncoded({ bytes: wanted, start, end }: EncodedBytes): number {
     const hash = layout.hashOf(this.#seed, wanted, start, end);
     const { bytes } = this;
     const slots = this.#slots;
@@ -106,6 +113,10 @@ export class EntryTable implements NumberedEntries {
     if (this.earliest === NEVER || this.bytes[this.starts[entry]] < layout.HAS_DEADLINE)
       return NEVER;
     return this.bytes.readDoubleLE(this.starts[entry + 1] - layout.DEADLINE_BYTES);
+  }
+
+  encodedKey(entry: number): EncodedBytes {
+    return { bytes: this.bytes, start: this.keyStart(entry), end: this.keyEnd(entry) };
   }
 
   keyStart(entry: number): number {

@@ -6,8 +6,9 @@ import type { Rebase } from '../../runtime/objects/base/table-state.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { RankedEntries } from '../map/ranked-cursor.ts';
 import { BEFORE_ALL_DEADLINES, type Cursor, type HeapEntries } from '../map/versioned-entries.ts';
+import { type Change, ChangeRecorder } from './change-recorder.ts';
 import { EntryTable } from './entry-table.ts';
-import { type Change, Overlay, type Recorder } from './overlay.ts';
+import { Overlay } from './overlay.ts';
 import { SortedOverlay } from './sorted-overlay.ts';
 import { DELETED, type Follower, type ViewEntries } from './table-access.ts';
 
@@ -35,7 +36,7 @@ export function overlayOn<K, V>(
 export class OverlayRebase<K, V> implements Rebase {
   readonly #host: TableHost<K, V>;
   /** Attached to the view's entries until the rebase is over. An earlier rebase moves it to new entries. */
-  readonly #recorder: Recorder<K> = { changes: [] };
+  readonly #recorder = new ChangeRecorder<K>();
   /** The entries at the mark, in case the checkpoint stores no table. Undefined for a plain collection. */
   #atMark: Cursor<K, V> | undefined;
 
@@ -67,7 +68,7 @@ export class OverlayRebase<K, V> implements Rebase {
   cancel(): void {
     const old = this.#recording();
     this.#atMark = undefined;
-    this.#recorder.changes = [];
+    this.#recorder.take();
     if (old === undefined) return;
     old.recorders = old.recorders.filter((recorder) => recorder !== this.#recorder);
     if (old.isWrapper && old.recorders.length === 0) this.#host.replace(old.added);
@@ -83,7 +84,7 @@ export class OverlayRebase<K, V> implements Rebase {
 }
 
 /** Starts to record the view's changes. A plain collection is wrapped in an overlay for this. */
-function attach<K, V>(host: TableHost<K, V>, recorder: Recorder<K>): void {
+function attach<K, V>(host: TableHost<K, V>, recorder: ChangeRecorder<K>): void {
   const entries = host.entries();
   const overlay: Overlay<K, V> =
     entries instanceof Overlay ? entries : overlayOn(entries as HeapEntries<K, V>, undefined);
@@ -97,20 +98,18 @@ function attach<K, V>(host: TableHost<K, V>, recorder: Recorder<K>): void {
  * the key's later deletion as part of a range.
  */
 function* catchUp<K, V>(
-  recorder: Recorder<K>,
+  recorder: ChangeRecorder<K>,
   next: ViewEntries<K, V>,
   follower: Follower<K> | undefined,
 ): Iterable<void> {
   let budget = STEP_ITEMS_MAX;
   function* endStep(): Iterable<void> {
-    const before = recorder.changes.length;
+    const before = recorder.size;
     yield;
-    budget = STEP_ITEMS_MAX + 2 * (recorder.changes.length - before);
+    budget = STEP_ITEMS_MAX + 2 * (recorder.size - before);
   }
-  while (recorder.changes.length > 0) {
-    const { changes } = recorder;
-    recorder.changes = [];
-    for (const change of changes) {
+  while (recorder.size > 0) {
+    for (const change of recorder.take()) {
       for (const _key of replay(change, next, follower)) if (--budget <= 0) yield* endStep();
       if (--budget <= 0) yield* endStep();
     }

@@ -4,24 +4,17 @@
  * map/versioned-entries.ts documents the methods.
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
+import { encodeToRange } from '../../runtime/objects/values/value-codec.ts';
+import { Role } from '../../runtime/objects/values/value-encoder.ts';
+import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
 import { type Cursor, type HeapEntries, NEVER } from '../map/versioned-entries.ts';
-import { EncodedRow } from './encoded-row.ts';
+import type { Change, ChangeRecorder } from './change-recorder.ts';
 import type { EntryTable } from './entry-table.ts';
 import { HotEntries } from './hot-entries.ts';
+import { RowPacker } from './packed-rows.ts';
 import { RowTree } from './row-tree.ts';
 import { DELETED, type Row, type ViewEntries } from './table-access.ts';
 import { TableCursor } from './table-cursor.ts';
-
-/** A change that is recorded for a rebase. A deletion has DELETED as its row. */
-export type Change<K> =
-  | { readonly kind: 'key'; readonly key: K; readonly row: Row }
-  | { readonly kind: 'ranks'; readonly from: number; readonly to: number }
-  | { readonly kind: 'clear' };
-
-/** Collects the changes for one rebase. */
-export interface Recorder<K> {
-  changes: Change<K>[];
-}
 
 export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   implements ViewEntries<K, V>
@@ -31,9 +24,10 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   /** Whether the overlay exists only to record the changes of `added`. */
   readonly isWrapper: boolean;
   /** Each change that is not speculative is appended to these recorders. */
-  recorders: Recorder<K>[] = [];
+  recorders: ChangeRecorder<K>[] = [];
   /** Defined exactly when `rows` is. */
   #hot: HotEntries | undefined;
+  readonly #packer = new RowPacker();
   /** The number of open undo scopes. */
   #scopes = 0;
 
@@ -65,7 +59,7 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
     const found = this.#hot?.find(key);
     if (found === undefined) return this.added.get(key);
     const rows = this.rows!;
-    const row = rows.row(found.entry);
+    const row = rows.rowToRead(found.entry);
     if (row === undefined) return found.valueIn(rows.table) as V;
     return row === DELETED ? this.added.get(key) : (row.value as V);
   }
@@ -93,11 +87,20 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
 
   set(key: K, value: V, version = 0, deadline = NEVER): void {
     const entry = this.#entryToChange(key);
-    const row =
-      entry >= 0 && this.#scopes === 0 && EncodedRow.accepts(value)
-        ? new EncodedRow(value, version, deadline)
-        : { value, version, deadline };
-    this.setRow(key, row, entry);
+    if (entry < 0 || this.#scopes > 0 || !RowPacker.accepts(value))
+      return this.setRow(key, { value, version, deadline }, entry);
+    this.#overwrite(entry, encodeToRange(value, 'a value', Role.VALUE, 0), version, deadline);
+  }
+
+  /**
+   * Like set() without a deadline, but decodes nothing. Returns false, and changes nothing, unless the key
+   * has a live entry in the table. The bytes are copied.
+   */
+  tryOverwrite(key: EncodedBytes, value: EncodedBytes, version: number): boolean {
+    const entry = this.rows?.table.findEncoded(key) ?? -1;
+    if (entry < 0 || this.#scopes > 0 || this.rows!.row(entry) === DELETED) return false;
+    this.#overwrite(entry, value, version, NEVER);
+    return true;
   }
 
   /** Like set(), but does not decode the row's value if the key is in the table. */
@@ -152,7 +155,14 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   }
 
   protected record(change: Change<K>): void {
-    if (this.#scopes === 0) for (const { changes } of this.recorders) changes.push(change);
+    if (this.#scopes === 0) for (const recorder of this.recorders) recorder.add(change);
+  }
+
+  #overwrite(entry: number, value: EncodedBytes, version: number, deadline: number): void {
+    const rows = this.rows!;
+    const row = this.#packer.pack(rows.table.encodedKey(entry), value, version, deadline);
+    rows.overwrite(entry, row);
+    for (const recorder of this.recorders) recorder.addPacked(row);
   }
 
   /** Returns the key's entry number, or -1 if the key has no live entry in the table. */

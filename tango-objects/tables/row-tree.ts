@@ -1,12 +1,14 @@
 /**
  * The overwritten and deleted entries of one table, in a copy-on-write radix tree over the entry numbers.
  * A slot is undefined if all entries that it covers are unchanged, and DELETED if all of them are deleted.
- * Otherwise it holds a Row in a leaf, and a node in a branch. An entry that is not deleted is "live".
+ * Otherwise it holds a node in a branch. In a leaf it holds a Row, or the page of a packed row. An entry that
+ * is not deleted is "live".
  *
  * Snapshots and rollbacks are O(1). Counting live entries and deleting a range of entries are O(log n).
  */
 import { NEVER } from '../map/versioned-entries.ts';
 import type { EntryTable } from './entry-table.ts';
+import { PackedRow, RowPage } from './packed-rows.ts';
 import { type ChangedRows, DELETED, type Row } from './table-access.ts';
 import { BLOCK_BITS } from './table-layout.ts';
 
@@ -19,11 +21,12 @@ const LINEAR_SEARCH_MAX = 8;
 /** Called for a due entry. Returns false to stop the visit. */
 type DueVisitor = (entry: number, deadline: number) => boolean;
 
-type Slot = RowNode | Row | undefined;
+type Slot = RowNode | Row | RowPage | undefined;
 
 class RowNode {
   /** Identifies the tree that may modify the node in place. */
   readonly owner: object;
+  /** Element SLOTS + i is the offset of the packed row in slot i. A second array would cost cache misses. */
   readonly slots: Slot[];
   /** The numbers of deleted and overwritten entries in this subtree. */
   deleted: number;
@@ -33,12 +36,28 @@ class RowNode {
 
   constructor(owner: object, earliest: number, original?: RowNode) {
     this.owner = owner;
-    this.slots = original?.slots.slice() ?? new Array<Slot>(SLOTS).fill(undefined);
+    this.slots = (original?.slots ?? EMPTY_SLOTS).slice();
     this.deleted = original?.deleted ?? 0;
     this.overwritten = original?.overwritten ?? 0;
     this.earliest = earliest;
   }
+
+  /** Returns the row in a slot of a leaf. */
+  row(index: number): Row | undefined {
+    const slot = this.slots[index];
+    if (!(slot instanceof RowPage)) return slot as Row | undefined;
+    return new PackedRow(slot, (this.slots as unknown[])[SLOTS + index] as number);
+  }
+
+  setRow(index: number, row: Row): void {
+    if (row instanceof PackedRow) {
+      this.slots[index] = row.page;
+      (this.slots as unknown[])[SLOTS + index] = row.start;
+    } else this.slots[index] = row;
+  }
 }
+
+const EMPTY_SLOTS: readonly Slot[] = Array.from({ length: 2 * SLOTS }, () => undefined);
 
 export class RowTree implements ChangedRows {
   readonly table: EntryTable;
@@ -75,28 +94,34 @@ export class RowTree implements ChangedRows {
   }
 
   row(entry: number): Row | undefined {
-    if (this.#root.deleted + this.#root.overwritten === 0) return undefined;
-    let slot: Slot = this.#root;
-    for (
-      let shift = this.#shift;
-      shift >= 0 && slot !== undefined && slot !== DELETED;
-      shift -= SLOT_BITS
-    )
-      slot = (slot as RowNode).slots[(entry >> shift) & SLOT_MASK];
-    return slot as Row | undefined;
+    const leaf = this.#leaf(entry);
+    return leaf instanceof RowNode ? leaf.row(entry & SLOT_MASK) : leaf;
+  }
+
+  /**
+   * Like row(), but keeps the row's object, so that its value is decoded only once. This is safe in a node
+   * that other trees share, because the content stays the same.
+   */
+  rowToRead(entry: number): Row | undefined {
+    const leaf = this.#leaf(entry);
+    if (!(leaf instanceof RowNode)) return leaf;
+    const index = entry & SLOT_MASK;
+    if (leaf.slots[index] instanceof RowPage) leaf.slots[index] = leaf.row(index);
+    return leaf.slots[index] as Row | undefined;
   }
 
   /** Replaces the content of a live entry. */
   overwrite(entry: number, row: Row): void {
     const increment = this.row(entry) === undefined ? 1 : 0;
+    const { deadline } = row;
     let node = this.#writableRoot();
     for (let shift = this.#shift; ; shift -= SLOT_BITS) {
       node.overwritten += increment;
-      if (row.deadline < node.earliest) node.earliest = row.deadline;
+      if (deadline < node.earliest) node.earliest = deadline;
       if (shift === 0) break;
       node = this.#writableChild(node, shift, entry);
     }
-    node.slots[entry & SLOT_MASK] = row;
+    node.setRow(entry & SLOT_MASK, row);
   }
 
   /** Deletes the entries in [from, to). */
@@ -201,7 +226,7 @@ export class RowTree implements ChangedRows {
         const child = slot as RowNode | undefined;
         let bound: number;
         if (shift > 0) bound = child?.earliest ?? table.earliestIn(first, end);
-        else bound = (slot as Row | undefined)?.deadline ?? table.deadline(first);
+        else bound = node?.row(i)?.deadline ?? table.deadline(first);
         if (bound <= now && !isStopped && first < to && end > from) {
           if (shift > 0) bound = visitNode(child, shift - SLOT_BITS, first);
           else isStopped = !visit(first, bound);
@@ -212,6 +237,19 @@ export class RowTree implements ChangedRows {
     };
     if (this.earliest <= now) visitNode(this.#root, this.#shift, 0);
     return !isStopped;
+  }
+
+  /** Returns the leaf of an entry, or the undefined or DELETED slot of a branch that covers the entry. */
+  #leaf(entry: number): RowNode | Row | undefined {
+    if (this.#root.deleted + this.#root.overwritten === 0) return undefined;
+    let slot: Slot = this.#root;
+    for (
+      let shift = this.#shift;
+      shift > 0 && slot !== undefined && slot !== DELETED;
+      shift -= SLOT_BITS
+    )
+      slot = (slot as RowNode).slots[(entry >> shift) & SLOT_MASK];
+    return slot as RowNode | Row | undefined;
   }
 
   /** Returns the shift of the undefined slot that covers an entry, or -1 if the entry is changed. */

@@ -41,6 +41,9 @@ export const BLOCK_BITS = 10;
 export const TAG_BITS = 5;
 export const TAG_MASK = 2 ** TAG_BITS - 1;
 
+/** Up to this many bytes, a loop copies faster than set(), which needs a subarray. */
+const LOOP_COPY_BYTES_MAX = 128;
+
 const FNV_PRIME = 0x01000193;
 const MIX_PRIME = 0x2c1b3c6d;
 
@@ -85,4 +88,19 @@ export function hashOf(seed: number, bytes: Uint8Array, start: number, end: numb
 /** Returns the slot at which linear probing starts. */
 export function firstSlot(hash: number, slots: number): number {
   return ((hash >>> 0) * 2 ** -32 * slots) | 0;
+}
+
+/** Copies [start, end) of `source` to offset `at` of `target`, and returns the offset after the copy. */
+export function copyBytes(
+  source: Uint8Array,
+  start: number,
+  end: number,
+  target: Uint8Array,
+  at: number,
+): number {
+  const length = end - start;
+  if (length > LOOP_COPY_BYTES_MAX)
+    target.set(new Uint8Array(source.buffer, source.byteOffset + start, length), at);
+  else for (let i = 0; i < length; i++) target[at + i] = source[start + i];
+  return at + length;
 }

@@ -6,8 +6,8 @@ import { type EncodedBytes, OBJECT } from '../../runtime/objects/values/value-fo
 import { assert } from '../../shared-memory/assert.ts';
 import { contentOf } from '../base/stored-value.ts';
 import { BEFORE_ALL_DEADLINES, type Cursor, NEVER } from '../map/versioned-entries.ts';
-import { EncodedRow } from './encoded-row.ts';
 import type { EntryTable } from './entry-table.ts';
+import { PackedRow } from './packed-rows.ts';
 import type { RowTree } from './row-tree.ts';
 import { DELETED, type Row } from './table-access.ts';
 import * as layout from './table-layout.ts';
@@ -31,8 +31,6 @@ const PAGE_BYTES = 64 * 1024;
 const ENTRY_FIELD_BYTES = 24;
 /** Property names that need more bytes are probably data, as in a dictionary, and get no shape. */
 const SHAPE_BYTES_MAX = 1024;
-/** Up to this many bytes, a loop copies faster than set(), which needs a subarray. */
-const LOOP_COPY_BYTES_MAX = 64;
 const NO_BYTES = new Uint8Array(0);
 
 /**
@@ -115,7 +113,7 @@ class TableWriter {
     const row = rows.row(from);
     if (row === DELETED) return rows.nextLive(from, 1);
     if (row !== undefined) {
-      this.add({ bytes: table.bytes, start: table.keyStart(from), end: table.keyEnd(from) }, row);
+      this.add(table.encodedKey(from), row);
       return from + 1;
     }
     const { bytes, starts } = table;
@@ -135,8 +133,8 @@ class TableWriter {
   add(key: EncodedBytes, row: Row): void {
     const { version, deadline } = row;
     const { bytes, start, end } =
-      row instanceof EncodedRow
-        ? row
+      row instanceof PackedRow
+        ? row.encodedValue
         : encodeToRange(contentOf(row.value), 'a value', Role.VALUE, 0);
     const shape = bytes[start] === OBJECT ? this.#shapeOf(row, bytes, start) : 0;
     this.#reserve(key.end - key.start + end - start + ENTRY_FIELD_BYTES);
@@ -215,11 +213,7 @@ class TableWriter {
   }
 
   #copy(bytes: Uint8Array, start: number, end: number): void {
-    const page = this.#page;
-    let at = this.#at;
-    this.#at += end - start;
-    if (end - start <= LOOP_COPY_BYTES_MAX) for (let i = start; i < end; i++) page[at++] = bytes[i];
-    else page.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start), at);
+    this.#at = layout.copyBytes(bytes, start, end, this.#page, this.#at);
   }
 
   /** Returns the shape number for the object whose encoding starts at `start`, or 0 if it gets no shape. */

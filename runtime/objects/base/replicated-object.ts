@@ -41,7 +41,7 @@ import {
   SpeculativeContext,
   type Undo,
 } from './undo-scopes.ts';
-import { applyFailedError, restoreFailedError } from './view-failures.ts';
+import { applyFailedError, restoreFailedError, rollbackFailedError } from './view-failures.ts';
 
 /** @internal See ObjectPlayer.mayLackEffect. A symbol cannot collide with the members of a subclass. */
 export const MAY_LACK_EFFECT = Symbol();
@@ -403,6 +403,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
     this.#isApplying = true;
     try {
+      if (this.#table?.tableBytes && this.#table.tryApply(update, at)) return true;
       const operation = (this.ownsOperations && update.operation) || operationOf(update);
       const result = this.apply(operation as Operation, at);
       if (typeof result === 'object' && types.isPromise(result))
@@ -435,8 +436,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       try {
         undo();
       } catch (cause) {
-        const text = `the changes of a transaction cannot be rolled back: object=${this.name}`;
-        this.#failure = new TangoError('ERR_CORRUPT', text, { object: this.name, cause });
+        this.#failure = rollbackFailedError(this.name, cause);
       }
     };
     return undo.keep === undefined ? guarded : nestable(guarded, undo.keep);

@@ -11,15 +11,25 @@
  *
  * Tests lower the threshold with TANGOLOG_TEST_TABLE_BYTES (see runtime/options/table-threshold.ts).
  */
+
+import type { LogReference } from '../records/log-reference.ts';
+import type { EncodedBytes } from '../values/value-format.ts';
 import type { FrozenBytes } from './object-state.ts';
 
 /** @internal A symbol cannot collide with the members of an application's class. */
 export const TABLE_HOOKS = Symbol();
+/** @internal */
+export const APPLY_TO_TABLE = Symbol();
 
 /** @internal Implemented by objects whose state can be a table. */
 export interface TableBacked {
   /** Returns undefined if this instance must use slices, for example because its class overrides freeze(). */
   [TABLE_HOOKS]?(): TableHooks | undefined;
+  /**
+   * A fast path of apply() for a view that has a table. Returns true if it has applied the operation, whose
+   * result is then `true`, and false if it has changed nothing.
+   */
+  [APPLY_TO_TABLE]?(operation: EncodedBytes, at: LogReference): boolean;
 }
 
 /**

@@ -2,10 +2,13 @@
 
 import { unknownFormat } from '../../../common/unknown-format.ts';
 import { noteSharedGarbage } from '../../../shared-memory/shared-garbage.ts';
+import type { LogReference } from '../records/log-reference.ts';
+import type { EncodedBytes } from '../values/value-format.ts';
 import type { Section } from './checkpoint-index.ts';
 import { encodeTable, type FrozenBytes, tableIn, versionOfState } from './object-state.ts';
 import type { ViewVersion } from './object-version.ts';
 import {
+  APPLY_TO_TABLE,
   type Rebase,
   TABLE_HOOKS,
   type TableBacked,
@@ -15,8 +18,7 @@ import {
 
 /** Returns undefined if the object's class has no table hooks. */
 export function tableViewOf(object: object): TableView | undefined {
-  const backed: TableBacked = object;
-  return TABLE_HOOKS in object ? new TableView(() => backed[TABLE_HOOKS]?.()) : undefined;
+  return TABLE_HOOKS in object ? new TableView(object as TableBacked) : undefined;
 }
 
 /** Starts to restore a view from a state of the form TABLE. Throws if the view cannot read the state. */
@@ -32,10 +34,9 @@ export function restoringTableOf(
 }
 
 export class TableView {
-  /** Returns undefined if this instance uses only slices. Must not be called during its construction. */
-  readonly #hooks: () => TableHooks | undefined;
-  /** The size of the view's table, or 0 if it has none. */
-  #tableBytes = 0;
+  readonly #object: TableBacked;
+  /** The size of the view's table, or 0 if it has none. Read-only outside. */
+  tableBytes = 0;
   /** The rebase that began at the last mark, until it runs or is cancelled. Read-only outside. */
   waiting: Rebase | undefined;
   /** The state that `waiting` will move to, if its checkpoint was played while another rebase was running. */
@@ -49,12 +50,17 @@ export class TableView {
   /** Called when the view may have become large. */
   onGrown = (): void => {};
 
-  constructor(hooks: () => TableHooks | undefined) {
-    this.#hooks = hooks;
+  constructor(object: TableBacked) {
+    this.#object = object;
   }
 
   get hasTable(): boolean {
-    return this.#tableBytes > 0;
+    return this.tableBytes > 0;
+  }
+
+  /** See APPLY_TO_TABLE in table-state.ts. */
+  tryApply(operation: EncodedBytes, at: LogReference): boolean {
+    return this.#object[APPLY_TO_TABLE]?.(operation, at) ?? false;
   }
 
   /** Whether a checkpoint would store the state as a table. */
@@ -83,7 +89,7 @@ export class TableView {
     const { length } = state;
     const end = (): void => {
       restoring.end();
-      this.#tableBytes = length;
+      this.tableBytes = length;
       // This accounts for the table in advance, because nothing reports when a snapshot is discarded.
       noteSharedGarbage(length);
       this.onGrown();
@@ -94,7 +100,7 @@ export class TableView {
   /** Call BEFORE the state is replaced: the changes that a rebase has recorded no longer lead to it. */
   beforeRestore(): void {
     this.cancelRebases();
-    this.#tableBytes = 0;
+    this.tableBytes = 0;
     this.playedBytes = 0;
     if (Number.isFinite(this.notifiesAt)) this.notifiesAt = 0;
   }
@@ -114,8 +120,8 @@ export class TableView {
   /** Returns the steps of `rebase`. Run a step only while it is still `running`. */
   *rebaseSteps(rebase: Rebase, state: Uint8Array | undefined): Generator<void, void> {
     yield* rebase.onto(state && tableIn(state));
-    const released = this.#tableBytes;
-    this.#tableBytes = state?.length ?? 0;
+    const released = this.tableBytes;
+    this.tableBytes = state?.length ?? 0;
     this.endRunning();
     noteSharedGarbage(released);
   }
@@ -133,5 +139,10 @@ export class TableView {
   cancelRebases(): void {
     this.cancelWaiting();
     this.endRunning();
+  }
+
+  /** Returns undefined if this instance uses only slices. Must not be called during its construction. */
+  #hooks(): TableHooks | undefined {
+    return this.#object[TABLE_HOOKS]?.();
   }
 }

@@ -21,3 +21,8 @@ export function restoreFailedError(object: string, cause: unknown): TangoError {
   }
   return new TangoError('ERR_CORRUPT', `restore() of ${object} failed`, { object, cause });
 }
+
+export function rollbackFailedError(object: string, cause: unknown): TangoError {
+  const text = `the changes of a transaction cannot be rolled back: object=${object}`;
+  return new TangoError('ERR_CORRUPT', text, { object, cause });
+}

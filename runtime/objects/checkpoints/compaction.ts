@@ -8,7 +8,8 @@
  * replace, less the cost (log-garbage.ts).
  *
  * Large views get earlier checkpoints (table-schedule.ts), as long as those leave space for the history.
- * A thread that only reads such views leaves trims to the threads that change them (other-writers.ts).
+ * A thread that only reads such views leaves those checkpoints, and trims, to the threads that change them
+ * (other-writers.ts).
  *
  * Checkpoints and trims happen earlier if the log nears its size limit or the disk fills up, in which case
  * less than `historyBytes` is retained. Checkpoints are exempt from the size limit, and changes must leave
@@ -308,7 +309,7 @@ export class Compaction {
     const { client, lowestHold } = this.#context;
     const garbage = this.#garbage;
     if (client.memory.usage.total() < this.#retryAt) return false;
-    if (this.#isEarlyCheckpointDue()) return true;
+    if (!this.#otherWriters.areActive && this.#isEarlyCheckpointDue()) return true;
     const isTooLong = this.#isTooLong(garbage.start);
     const garbageThreshold = Math.max(
       this.#garbage.bytesMin(),

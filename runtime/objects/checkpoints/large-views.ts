@@ -21,14 +21,13 @@ import {
   unlessCancelled,
 } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
+import { nextBackgroundSlice } from './read-priority.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 
 /** How often a small view is checked while it plays as many bytes as the threshold for tables. */
 const CHECKS_PER_THRESHOLD = 16;
 /** How long to wait before retrying while a transaction function or apply() is using the views. */
 const RETRY_MS = 0.05;
-/** The longest time for which a rebase waits after each time slice while a blocking read is catching up. */
-const READ_PRIORITY_MS = 20;
 
 export class LargeViews {
   /** The size from which a state is stored as a table. */
@@ -176,20 +175,7 @@ export class LargeViews {
     const timeSlice = new TimeSlice(client.context);
     while (view.running === rebase) {
       if (!playback.tryRunObjectCode(() => steps.next())) yield* pause(RETRY_MS);
-      else if (timeSlice.isOver()) {
-        yield* timeSlice.next();
-        yield* this.#waitForBlockingRead();
-      }
+      else if (timeSlice.isOver()) yield* nextBackgroundSlice(timeSlice, this.#context);
     }
-  }
-
-  /**
-   * A blocking read runs all procedures of its thread. If a rebase took every second time slice, the read
-   * would take twice as long, and leave twice as many new changes to the next read.
-   */
-  *#waitForBlockingRead(): Procedure<void> {
-    const { client, playback } = this.#context;
-    const endMs = client.context.now() + READ_PRIORITY_MS;
-    while (client.isBlocked && playback.isOccupied && client.context.now() < endMs) yield* pause(0);
   }
 }

@@ -1,7 +1,8 @@
 /**
  * Detects that this thread only reads large views while other threads of its process change them. It then
- * leaves trims to those threads. A trim first rereads every change made during the checkpoint
- * (replaced-range.ts), so a reader that trims falls behind the log, and its next reads have to catch up.
+ * leaves early checkpoints and trims to those threads. A checkpoint encodes the whole state, and a trim
+ * rereads every change made meanwhile (replaced-range.ts). A reader that did either would fall behind the
+ * log, and its next reads would have to catch up.
  */
 import { Counter } from '../../../actors/thread-counters.ts';
 import type { LogClient } from '../records/log.ts';
@@ -21,7 +22,7 @@ export class OtherWriters {
     this.#views = views;
   }
 
-  /** Call periodically. Returns true if `areActive` has just become false, which may make a trim due. */
+  /** Call periodically. Returns true if `areActive` has just become false, which may make compaction due. */
   maintain(): boolean {
     const { counters, memory } = this.#client;
     const [last, wereActive] = [this.#lastPoll, this.areActive];
@@ -39,7 +40,7 @@ export class OtherWriters {
     return wereActive && !this.areActive;
   }
 
-  /** Makes this thread responsible for trims until the next poll. */
+  /** Makes this thread responsible for compaction until the next poll. */
   reset(): void {
     this.areActive = false;
   }

@@ -9,6 +9,7 @@ import type { ViewScan } from '../base/view-scan.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { type Procedure, TimeSlice } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
+import { nextBackgroundSlice } from './read-priority.ts';
 
 export interface CheckpointContext extends ThreadContext {
   /** See HostedObjects. */
@@ -79,7 +80,7 @@ export class StateEncoder {
       // Encode the view that visit() has just frozen, and the views that were frozen before a change.
       for (const [object, frozen] of this.#frozen) {
         for (const _step of this.#steps(object, frozen))
-          if (timeSlice.isOver()) yield* timeSlice.next();
+          if (timeSlice.isOver()) yield* nextBackgroundSlice(timeSlice, this.#context);
       }
     } while (yield* this.#viewScan.visit());
   }

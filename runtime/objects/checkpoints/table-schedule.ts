@@ -45,7 +45,10 @@ export class TableSchedule {
   }
 
   isCheckpointDue(): boolean {
-    return !this.#views.isEmpty && this.#views.newBytes() >= this.#bytesMax();
+    if (this.#views.isEmpty) return false;
+    const bytesMax = this.#bytesMax();
+    // playedBytes() is a cheap upper bound for newBytes(), which encodes a sample of each overlay.
+    return this.#views.playedBytes() >= bytesMax && this.#views.newBytes() >= bytesMax;
   }
 
   /** Whether a checkpoint at close() would save the next open enough playback. */

@@ -30,6 +30,12 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
     seenBy: [TABLES, 'while a transaction uses the views'],
   },
   {
+    what: 'an encoded overwrite revives a deleted entry of the table',
+    file: 'tango-objects/tables/overlay',
+    edits: [[' || this.rows.row(entry) === DELETED)', ')']],
+    seenBy: ['tango-objects/tables/encoded-overwrites', 'survive a checkpoint'],
+  },
+  {
     what: 'a part of a table is published before it is copied',
     file: 'shared-memory/shared-table',
     edits: [['return filled <', 'Atomics.add(this.#words, 0, 1); return filled <']],

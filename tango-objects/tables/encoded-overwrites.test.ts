@@ -1,0 +1,107 @@
+/** Tests the overwrites of table entries that a view applies without decoding them (map/encoded-set.ts). */
+import { deepStrictEqual } from 'node:assert';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { ApplyContext } from '../../runtime/objects/base/player.ts';
+import type { Operation } from '../map/map-operation.ts';
+import { TangoMap } from '../map/tango-map.ts';
+import { TangoSortedMap } from '../map/tango-sorted-map.ts';
+import type { Tango } from '../tango.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
+
+process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
+
+const overwrites = suite('encoded overwrites');
+const logs = new OpenedLogs({ logBytes: 8 * 2 ** 20 });
+const KEYS = [...Array.from({ length: 200 }, (_, n) => `k${n}`), '', 'é', 'x'.repeat(64)];
+
+overwrites.after.each(() => logs.close());
+
+function sampleValues(): unknown[] {
+  const [repeated, cyclic] = [{ n: 1 }, { self: {} }];
+  cyclic.self = cyclic;
+  return [
+    {},
+    { n: 1, in: { n: 2, in: [{ n: 3, in: null }] } },
+    { one: repeated, other: repeated },
+    cyclic,
+    { at: new Date(5), bytes: Buffer.from('abc'), set: new Set([1n]) },
+    { largerThanPage: 'v'.repeat(20_000) },
+    'v'.repeat(2000),
+    [1],
+    Number.NaN,
+    -0,
+    undefined,
+  ];
+}
+
+/** Stores a table. The returned client starts from that table, and plays later changes on top of it. */
+async function clientOnTable(tango: Tango, map: Pick<TangoMap<string>, 'set'>): Promise<Tango> {
+  await Promise.all(KEYS.map((key) => map.set(key, { n: 0 }, { ttlMs: 3_600_000 })));
+  await tango.checkpoint();
+  await tango.forget(await tango.sync());
+  return logs.attach(tango);
+}
+
+for (const kind of ['map', 'sortedMap'] as const) {
+  overwrites(`${kind}: values, versions and deadlines survive a checkpoint`, async () => {
+    const tango = await logs.open();
+    const map = await tango[kind]<string, unknown>('map');
+    const reader = await (await clientOnTable(tango, map))[kind]<string, unknown>('map');
+    const values = sampleValues();
+    const expected = new Map(KEYS.map((key, i) => [key, values[i % values.length]]));
+    const versions = KEYS.map((key) => reader.versionOf(key));
+    await map.delete('k0');
+    for (const [key, value] of expected) await map.set(key, value);
+    const check = (view: typeof map): void => {
+      for (const [i, key] of KEYS.entries()) {
+        deepStrictEqual(view.get(key), expected.get(key));
+        assert.is(view.versionOf(key), map.versionOf(key));
+        assert.is.not(view.versionOf(key), versions[i]);
+        assert.is(view.expiresAt(key), undefined);
+      }
+      deepStrictEqual(new Map(view), expected);
+      assert.ok(Object.isFrozen(view.get('k1')));
+      assert.is(view.get('k1'), view.get('k1'));
+      if (kind === 'map') assert.is([...view.keys()].at(-1), 'k0');
+    };
+    check(reader);
+    await tango.checkpoint();
+    await tango.forget(await tango.sync());
+    check(await (await logs.attach(tango))[kind]<string, unknown>('map'));
+  });
+
+  overwrites(`${kind}: an index follows an overwrite`, async () => {
+    const tango = await logs.open();
+    const map = await tango[kind]<string, unknown>('map');
+    const indexes = { n: ({ n }: { n: number }) => n };
+    const reader = await (await clientOnTable(tango, map))[kind]('map', { indexes });
+    await map.set('k5', { n: 7 });
+    assert.equal(reader.find('n', 7), [['k5', { n: 7 }]]);
+  });
+}
+
+overwrites('a subclass that overrides apply() sees every overwrite', async () => {
+  const seen: unknown[] = [];
+  class OwnMap extends TangoMap<string> {
+    protected override apply(operation: Operation<string>, at: ApplyContext) {
+      seen.push(operation[2]);
+      return super.apply(operation, at);
+    }
+  }
+  class OwnSortedMap extends TangoSortedMap<string> {
+    protected override apply(operation: Operation<string>, at: ApplyContext) {
+      seen.push(operation[2]);
+      return super.apply(operation, at);
+    }
+  }
+  const tango = await logs.open();
+  const [map, sorted] = [await tango.map('map'), await tango.sortedMap('sorted')];
+  const own = await (await clientOnTable(tango, map)).object(OwnMap, 'map');
+  const ownSorted = await (await clientOnTable(tango, sorted)).object(OwnSortedMap, 'sorted');
+  await Promise.all([map.set('k1', { n: 1 }), sorted.set('k1', { n: 2 })]);
+  assert.equal([own.get('k1'), ownSorted.get('k1')], [{ n: 1 }, { n: 2 }]);
+  assert.equal(seen, [{ n: 1 }, { n: 2 }]);
+});
+
+overwrites.run();

@@ -1,0 +1,103 @@
+/**
+ * Stores the overwritten entries of a table as bytes, many to a page, so that they need no heap objects.
+ * Under steady overwrites, V8 would otherwise copy and mark several objects for each entry, and its helper
+ * threads would take the cores from the application's threads.
+ *
+ *   row   key length · value length · version · deadline · key · value
+ *
+ * A row never changes. The garbage collector frees a page once nothing refers to any of its rows.
+ */
+import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
+import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
+import { contentOf, toStored } from '../base/stored-value.ts';
+import type { Row } from './table-access.ts';
+import { copyBytes } from './table-layout.ts';
+
+const PAGE_BYTES = 16 * 1024;
+/** The offsets of a row's fields. The key starts at HEADER_BYTES. */
+const [KEY_LENGTH_AT, VALUE_LENGTH_AT, VERSION_AT, DEADLINE_AT, HEADER_BYTES] = [0, 4, 8, 16, 24];
+/** Copying a longer string would cost more than its one heap object does. */
+const STRING_LENGTH_MAX = 1024;
+
+export class RowPage {
+  readonly bytes: Buffer;
+  readonly fields: DataView;
+
+  constructor(length: number) {
+    this.bytes = Buffer.allocUnsafeSlow(length);
+    this.fields = new DataView(this.bytes.buffer, this.bytes.byteOffset, length);
+  }
+}
+
+/** Reads one row of a page. To keep the row without this object, keep `page` and `start`. */
+export class PackedRow implements Row {
+  readonly page: RowPage;
+  readonly start: number;
+  #decoded: unknown;
+
+  constructor(page: RowPage, start: number) {
+    this.page = page;
+    this.start = start;
+  }
+
+  /** The offset at which the next row of the page starts. */
+  get end(): number {
+    return this.#keyEnd() + this.page.fields.getUint32(this.start + VALUE_LENGTH_AT, true);
+  }
+
+  get key(): unknown {
+    return decodeValue(this.page.bytes, this.start + HEADER_BYTES, this.#keyEnd());
+  }
+
+  get encodedValue(): EncodedBytes {
+    return { bytes: this.page.bytes, start: this.#keyEnd(), end: this.end };
+  }
+
+  get value(): unknown {
+    return (this.#decoded ??= toStored(decodeValue(this.page.bytes, this.#keyEnd(), this.end)));
+  }
+
+  get version(): number {
+    return this.page.fields.getFloat64(this.start + VERSION_AT, true);
+  }
+
+  get deadline(): number {
+    return this.page.fields.getFloat64(this.start + DEADLINE_AT, true);
+  }
+
+  #keyEnd(): number {
+    const keyLength = this.page.fields.getUint32(this.start + KEY_LENGTH_AT, true);
+    return this.start + HEADER_BYTES + keyLength;
+  }
+}
+
+/** Appends rows to a page, and starts a new page when the next row does not fit. */
+export class RowPacker {
+  #page: RowPage | undefined;
+  #at = 0;
+
+  /** Returns false for a long string, and for a value that cannot be frozen, which is mostly binary data. */
+  static accepts(value: unknown): boolean {
+    if (typeof value === 'string') return value.length <= STRING_LENGTH_MAX;
+    return Object.is(contentOf(value), value);
+  }
+
+  pack(key: EncodedBytes, value: EncodedBytes, version: number, deadline: number): PackedRow {
+    const keyLength = key.end - key.start;
+    const valueLength = value.end - value.start;
+    const length = HEADER_BYTES + keyLength + valueLength;
+    if (this.#page === undefined || this.#at + length > this.#page.bytes.length) {
+      this.#page = new RowPage(Math.max(PAGE_BYTES, length));
+      this.#at = 0;
+    }
+    const start = this.#at;
+    const { bytes, fields } = this.#page;
+    fields.setUint32(start + KEY_LENGTH_AT, keyLength, true);
+    fields.setUint32(start + VALUE_LENGTH_AT, valueLength, true);
+    fields.setFloat64(start + VERSION_AT, version, true);
+    fields.setFloat64(start + DEADLINE_AT, deadline, true);
+    const keyEnd = copyBytes(key.bytes, key.start, key.end, bytes, start + HEADER_BYTES);
+    this.#at = copyBytes(value.bytes, value.start, value.end, bytes, keyEnd);
+    return new PackedRow(this.#page, start);
+  }
+}
