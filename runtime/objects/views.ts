@@ -156,7 +156,7 @@ export class Views {
   maintain(): void {
     this.#time.maintain();
     // The first trim after a restart reads earlier checkpoints from the file. It must not delay the start.
-    if (this.isOpening && this.hosted.byId.size <= 1) return;
+    if (this.hosted.isOpeningFirst) return;
     this.compaction.maintain();
     this.compactSoon();
   }

@@ -28,7 +28,7 @@ export function tryApplyEncodedSet<K, V>(
   if ((bytes[keyStart] & ~SHORT_TEXT_MAX) !== SHORT_TEXT) return false;
   const keyEnd = keyStart + 1 + (bytes[keyStart] & SHORT_TEXT_MAX);
   if (keyEnd >= end || bytes[keyEnd] !== OBJECT || !(entries instanceof Overlay)) return false;
-  // No object precedes the value, so its bytes are the same as if it had been encoded alone.
+  // There are no references or earlier property names, so the value's bytes can be decoded on their own.
   const value = { bytes, start: keyEnd, end };
   return entries.tryOverwrite({ bytes, start: keyStart, end: keyEnd }, value, version);
 }

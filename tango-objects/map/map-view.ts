@@ -85,8 +85,8 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   protected readonly valueCodec: ValueCodec<V> | undefined;
   /** True if keys and values need no conversion: the map is unsorted, in memory, and has no codec. */
   protected readonly isPlain: boolean;
-  /** @internal False if an application's class overrides apply(), and so has to see every operation. */
-  protected hasBuiltInApply = this.apply === MapView.prototype.apply;
+  /** @internal If apply() is another function, it belongs to the application and must see every operation. */
+  protected builtInApply: unknown = MapView.prototype.apply;
   /** Undefined until the map has a deadline, and always in a snapshot, where nothing expires. */
   protected expiry: MapExpiry<K> | undefined;
   /** Creates empty indexes. Returns undefined if the map was opened without `indexes`. */
@@ -108,7 +108,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.stored = entries;
     // The view may use operations without copying them, unless a subclass overrides apply() and could
     // modify them.
-    this.ownsOperations = this.hasBuiltInApply;
+    this.ownsOperations = this.apply === MapView.prototype.apply;
     const { codec, indexes, values = where } = checkMapOptions<K, V>('a map', binding.options);
     if (values !== where) throw invalid('values', values, `'${where}' for this type of map`);
     this.valueCodec = codec;
@@ -254,7 +254,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
 
   /** @internal Indexes need the decoded value. */
   [APPLY_TO_TABLE](operation: EncodedBytes, { position }: ApplyContext): boolean {
-    if (!this.hasBuiltInApply || this.indexes !== undefined) return false;
+    if (this.apply !== this.builtInApply || this.indexes !== undefined) return false;
     return tryApplyEncodedSet(this.stored, operation, position);
   }
 

@@ -65,7 +65,7 @@ export class TangoSortedMap<
   constructor(binding: ObjectBinding) {
     super(binding, new SortedEntries<K, unknown>(), compareKeys);
     this.#time = binding.time;
-    this.hasBuiltInApply = this.apply === TangoSortedMap.prototype.apply;
+    this.builtInApply = TangoSortedMap.prototype.apply;
   }
 
   get #sorted(): RankedEntries<K, unknown> {

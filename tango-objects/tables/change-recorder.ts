@@ -17,7 +17,7 @@ interface PackedRun {
 }
 
 export class ChangeRecorder<K> {
-  /** The number of changes that were added since the last take(). Read-only outside this class. */
+  /** The number of changes that were added and not yet removed. Read-only outside this class. */
   size = 0;
   #items: (Change<K> | PackedRun)[] = [];
 
@@ -36,9 +36,13 @@ export class ChangeRecorder<K> {
   /** Removes all changes, and returns them in order. */
   take(): Iterable<Change<K>> {
     const items = this.#items;
+    this.clear();
+    return changesIn(items);
+  }
+
+  clear(): void {
     this.#items = [];
     this.size = 0;
-    return changesIn(items);
   }
 }
 

@@ -7,11 +7,12 @@ import type { Operation } from '../map/map-operation.ts';
 import { TangoMap } from '../map/tango-map.ts';
 import { TangoSortedMap } from '../map/tango-sorted-map.ts';
 import type { Tango } from '../tango.ts';
+import { withCaseFilter } from '../testing/support/case-filter.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 
-const overwrites = suite('encoded overwrites');
+const overwrites = withCaseFilter(suite('encoded overwrites'));
 const logs = new OpenedLogs({ logBytes: 8 * 2 ** 20 });
 const KEYS = [...Array.from({ length: 200 }, (_, n) => `k${n}`), '', 'é', 'x'.repeat(64)];
 
@@ -81,6 +82,17 @@ for (const kind of ['map', 'sortedMap'] as const) {
   });
 }
 
+overwrites('a Proxy that lists an integer key last keeps its properties in a table', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<string, unknown>('map');
+  const other = await clientOnTable(tango, map);
+  const value = { b: 'B', 1: 'one' };
+  await (await other.map('map')).set('k1', new Proxy(value, { ownKeys: () => ['b', '1'] }));
+  await other.checkpoint();
+  await other.forget(await other.sync());
+  assert.equal((await (await logs.attach(tango)).map('map')).get('k1'), value);
+});
+
 overwrites('a subclass that overrides apply() sees every overwrite', async () => {
   const seen: unknown[] = [];
   class OwnMap extends TangoMap<string> {
@@ -90,10 +102,11 @@ overwrites('a subclass that overrides apply() sees every overwrite', async () =>
     }
   }
   class OwnSortedMap extends TangoSortedMap<string> {
-    protected override apply(operation: Operation<string>, at: ApplyContext) {
+    // A field replaces the method only after the constructor of the base class has run.
+    protected override apply = (operation: Operation<string>, at: ApplyContext) => {
       seen.push(operation[2]);
       return super.apply(operation, at);
-    }
+    };
   }
   const tango = await logs.open();
   const [map, sorted] = [await tango.map('map'), await tango.sortedMap('sorted')];

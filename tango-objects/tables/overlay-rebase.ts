@@ -68,7 +68,7 @@ export class OverlayRebase<K, V> implements Rebase {
   cancel(): void {
     const old = this.#recording();
     this.#atMark = undefined;
-    this.#recorder.take();
+    this.#recorder.clear();
     if (old === undefined) return;
     old.recorders = old.recorders.filter((recorder) => recorder !== this.#recorder);
     if (old.isWrapper && old.recorders.length === 0) this.#host.replace(old.added);

@@ -87,7 +87,7 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
 
   set(key: K, value: V, version = 0, deadline = NEVER): void {
     const entry = this.#entryToChange(key);
-    if (entry < 0 || this.#scopes > 0 || !RowPacker.accepts(value))
+    if (entry < 0 || this.#scopes > 0 || !RowPacker.isWorthPacking(value))
       return this.setRow(key, { value, version, deadline }, entry);
     this.#overwrite(entry, encodeToRange(value, 'a value', Role.VALUE, 0), version, deadline);
   }

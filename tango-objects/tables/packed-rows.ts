@@ -45,6 +45,11 @@ export class PackedRow implements Row {
     return this.#keyEnd() + this.page.fields.getUint32(this.start + VALUE_LENGTH_AT, true);
   }
 
+  /** The size of the encoded key and value. */
+  get contentBytes(): number {
+    return this.end - this.start - HEADER_BYTES;
+  }
+
   get key(): unknown {
     return decodeValue(this.page.bytes, this.start + HEADER_BYTES, this.#keyEnd());
   }
@@ -76,8 +81,8 @@ export class RowPacker {
   #page: RowPage | undefined;
   #at = 0;
 
-  /** Returns false for a long string, and for a value that cannot be frozen, which is mostly binary data. */
-  static accepts(value: unknown): boolean {
+  /** Whether to encode a decoded value again. Long strings and unfreezable values, mostly bytes, are not. */
+  static isWorthPacking(value: unknown): boolean {
     if (typeof value === 'string') return value.length <= STRING_LENGTH_MAX;
     return Object.is(contentOf(value), value);
   }

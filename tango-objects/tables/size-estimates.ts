@@ -2,6 +2,7 @@
 import { elementSize } from '../../runtime/objects/base/state-growth.ts';
 import { contentOf } from '../base/stored-value.ts';
 import type { HeapEntries } from '../map/versioned-entries.ts';
+import { PackedRow } from './packed-rows.ts';
 import type { RowTree } from './row-tree.ts';
 
 /** What an entry needs in a table in addition to its size as `[key, value]` in a slice. */
@@ -16,7 +17,7 @@ const GOLDEN_RATIO = 0.6180339887498949;
 type Sample = readonly [key: unknown, stored: unknown];
 
 export function heapBytes(entries: HeapEntries<unknown, unknown>): number {
-  return extrapolate(entries.size, (fraction) => entries.sample(fraction));
+  return extrapolate(entries.size, (fraction) => sizeOf(entries.sample(fraction)));
 }
 
 /** Estimates the current size of the overwritten entries. */
@@ -24,7 +25,8 @@ export function overwrittenBytes(rows: RowTree): number {
   const { table } = rows;
   return extrapolate(rows.overwritten, (fraction) => {
     const entry = rows.selectOverwritten(Math.floor(fraction * rows.overwritten));
-    return [table.key(entry), rows.row(entry)?.value];
+    const row = rows.row(entry);
+    return row instanceof PackedRow ? row.contentBytes : sizeOf([table.key(entry), row?.value]);
   });
 }
 
@@ -33,15 +35,17 @@ export function tableBytes({ table }: RowTree, count: number): number {
   return count === 0 ? 0 : Math.ceil((table.bytes.length * count) / table.size);
 }
 
-function extrapolate(count: number, sample: (fraction: number) => Sample): number {
+function sizeOf([key, stored]: Sample): number {
+  return elementSize([key, contentOf(stored)]);
+}
+
+function extrapolate(count: number, sampleSize: (fraction: number) => number): number {
   if (count === 0) return 0;
   let bytes = 0;
   let taken = 0;
   for (; taken < Math.min(count, SAMPLES_MAX) && bytes < SAMPLED_BYTES_MAX; taken++) {
-    const [key, stored] = sample(
-      count <= SAMPLES_MAX ? (taken + 0.5) / count : (taken * GOLDEN_RATIO) % 1,
-    );
-    bytes += elementSize([key, contentOf(stored)]) + TABLE_ENTRY_BYTES;
+    const fraction = count <= SAMPLES_MAX ? (taken + 0.5) / count : (taken * GOLDEN_RATIO) % 1;
+    bytes += sampleSize(fraction) + TABLE_ENTRY_BYTES;
   }
   return Math.ceil((bytes * count) / taken);
 }

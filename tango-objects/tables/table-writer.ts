@@ -219,22 +219,24 @@ class TableWriter {
   /** Returns the shape number for the object whose encoding starts at `start`, or 0 if it gets no shape. */
   #shapeOf(row: Row, bytes: Uint8Array, start: number): number {
     const prefixes = this.#shapePrefixes;
-    for (let shape = 0; shape < prefixes.length; shape++) {
-      const prefix = prefixes[shape];
-      let i = 0;
-      while (i < prefix.length && prefix[i] === bytes[start + i]) i++;
-      if (i === prefix.length) return shape + 1;
-    }
+    for (let shape = 0; shape < prefixes.length; shape++)
+      if (hasPrefix(bytes, start, prefixes[shape])) return shape + 1;
     if (prefixes.length === layout.SHAPES_MAX) return 0;
     const names = Object.keys(contentOf(row.value) as object);
     if (names.reduce((sum, { length }) => sum + length + 1, 0) > SHAPE_BYTES_MAX) return 0;
-    return this.#addShape(names);
+    // A Proxy may have listed its integer keys in an order that the decoded object does not have.
+    return hasPrefix(bytes, start, prefixOf(names)) ? this.#addShape(names) : 0;
   }
 
   #addShape(names: readonly string[]): number {
     this.#shapePrefixes.push(prefixOf(names));
     return this.#shapes.push(names);
   }
+}
+
+function hasPrefix(bytes: Uint8Array, start: number, prefix: Uint8Array): boolean {
+  for (let i = 0; i < prefix.length; i++) if (prefix[i] !== bytes[start + i]) return false;
+  return true;
 }
 
 /** Returns the bytes that precede the property values in an encoded object with these property names. */

@@ -65,6 +65,7 @@ export class HostedObjects {
   /** The classes known to this thread, by type name. */
   readonly #types: Map<string, ObjectType<unknown>>;
   readonly byId = new Map<ObjectId, HostedObject>();
+  #hasEndedOpen = false;
   readonly #opening = new Map<string, Promise<unknown>>();
   /** The objects that are being replayed. After a rename, calls for two names can reach the same object. */
   readonly #replaying = new Map<ObjectId, Promise<unknown>>();
@@ -76,6 +77,11 @@ export class HostedObjects {
 
   get isOpening(): boolean {
     return this.#opening.size > 0;
+  }
+
+  /** Whether this thread is opening an object, and no earlier call of open() has ended. */
+  get isOpeningFirst(): boolean {
+    return !this.#hasEndedOpen && this.isOpening;
   }
 
   /**
@@ -142,6 +148,7 @@ export class HostedObjects {
       return (await opening) as O;
     } finally {
       this.#context.priority.end();
+      this.#hasEndedOpen = true;
       if (this.#opening.get(name) === opening) this.#opening.delete(name);
     }
   }

@@ -36,6 +36,12 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
     seenBy: ['tango-objects/tables/encoded-overwrites', 'survive a checkpoint'],
   },
   {
+    what: 'a value gets a shape whose property names are in another order',
+    file: 'tango-objects/tables/table-writer',
+    edits: [['hasPrefix(bytes, start, prefixOf(names))', 'true']],
+    seenBy: ['tango-objects/tables/encoded-overwrites', 'a Proxy'],
+  },
+  {
     what: 'a part of a table is published before it is copied',
     file: 'shared-memory/shared-table',
     edits: [['return filled <', 'Atomics.add(this.#words, 0, 1); return filled <']],
