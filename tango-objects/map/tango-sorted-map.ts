@@ -65,7 +65,7 @@ export class TangoSortedMap<
   constructor(binding: ObjectBinding) {
     super(binding, new SortedEntries<K, unknown>(), compareKeys);
     this.#time = binding.time;
-    this.builtInApply = TangoSortedMap.prototype.apply;
+    this.builtInApply = sortedMapApply;
   }
 
   get #sorted(): RankedEntries<K, unknown> {
@@ -230,3 +230,6 @@ export class TangoSortedMap<
     return entry;
   }
 }
+
+/** Defined outside the class, because the bundler renames a class that refers to itself. */
+const sortedMapApply: unknown = Reflect.get(TangoSortedMap.prototype, 'apply');
