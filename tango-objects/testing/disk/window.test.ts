@@ -16,6 +16,7 @@ import { segmentOffset } from '../../../runtime/journal/segments.ts';
 import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
 import { readHeader } from '../../../runtime/journal/store-shape.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
@@ -56,6 +57,17 @@ function openStore(options: OpenOptions = {}): Promise<Tango> {
 async function reopen(tango: Tango, options?: OpenOptions): Promise<Tango> {
   await tango.close();
   return openStore(options);
+}
+
+/**
+ * Closes a store so that the next open does not scan its old entries. close() alone may write no checkpoint
+ * of the streams, if the housekeeper has just begun one that the close then interrupts.
+ */
+async function closeWithStreamCheckpoint(tango: Tango): Promise<void> {
+  const { client, link } = viewsOf(tango);
+  const tail = client.tail();
+  while (client.tail() === tail) await link.run(checkpointStreams(client, 0));
+  await tango.close();
 }
 
 function assertEvicted(tango: Tango, position: number): void {
@@ -253,7 +265,7 @@ window('log.trimPrefix removes damaged application entries', async () => {
   const positions = [];
   for (let i = 0; i < 3 * WINDOW_STEPS; i++)
     positions.push(await tango.log.append(bytesOf(`entry ${i}`)));
-  await tango.close();
+  await closeWithStreamCheckpoint(tango);
   const offset = damage('entry 20');
   // This also shows that a log without streams is not scanned from its start.
   tango = await openStore(options);
