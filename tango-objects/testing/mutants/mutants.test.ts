@@ -1,9 +1,5 @@
 /** Mutation tests: each mutant breaks one rule in a copy of the compiled code, and a test must catch it. */
 import { suite } from 'uvu';
-import { JOURNAL_MUTANTS } from '../../../runtime/journal/testing/journal-mutants.ts';
-import { PROCESS_MUTANTS } from '../../../runtime/processes/testing/process-mutants.ts';
-import { LOG_MUTANTS } from '../../../runtime/testing/log-mutants.ts';
-import { RECOVERY_MUTANTS } from '../../../runtime/testing/recovery-mutants.ts';
 import { testMutants } from '../../../runtime/testing/simulation/mutant-copy.ts';
 import { ANOMALY_MUTANTS } from '../anomalies/anomaly-mutants.ts';
 import { COMMIT_MUTANTS } from './commit-mutants.ts';
@@ -17,11 +13,7 @@ import { VERSION_MUTANTS } from './version-mutants.ts';
 const mutants = suite('mutants');
 testMutants(mutants, [
   ...COMMIT_MUTANTS,
-  ...LOG_MUTANTS,
-  ...RECOVERY_MUTANTS,
   ...ANOMALY_MUTANTS,
-  ...JOURNAL_MUTANTS,
-  ...PROCESS_MUTANTS,
   ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,
   ...REBASE_MUTANTS,

@@ -1,0 +1,11 @@
+/** Mutation tests of the log, its recovery and its file. A test must catch each broken rule. */
+import { suite } from 'uvu';
+import { JOURNAL_MUTANTS } from '../journal/testing/journal-mutants.ts';
+import { PROCESS_MUTANTS } from '../processes/testing/process-mutants.ts';
+import { LOG_MUTANTS } from './log-mutants.ts';
+import { RECOVERY_MUTANTS } from './recovery-mutants.ts';
+import { testMutants } from './simulation/mutant-copy.ts';
+
+const mutants = suite('log mutants');
+testMutants(mutants, [...LOG_MUTANTS, ...RECOVERY_MUTANTS, ...JOURNAL_MUTANTS, ...PROCESS_MUTANTS]);
+mutants.run();
