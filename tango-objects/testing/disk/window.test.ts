@@ -189,7 +189,7 @@ window('damage in old history is reported when it is read, and can be trimmed aw
   let tango = await openStore();
   const steps = await writeHistory(tango, STEPS);
   await tango.checkpoint();
-  await tango.close();
+  await closeWithStreamCheckpoint(tango);
   const offset = damage('value 60');
   tango = await openStore();
   assertBytes((await tango.register<Uint8Array>('value')).get(), `value ${STEPS - 1}`);
@@ -221,7 +221,7 @@ window('a damaged checkpoint record affects only the history that depends on it'
     await (await tango.counter('rounds')).add(1);
     await tango.checkpoint();
   }
-  await tango.close();
+  await closeWithStreamCheckpoint(tango);
   // Without its first header the whole segment is lost. It holds the third checkpoint.
   const bytes = readFileSync(storeFile());
   const start = segmentOffset(0, 0);
