@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { processMs, ServiceMarks } from './service-gaps.ts';
+import { GAP_MS_MIN, processMs, ServiceMarks } from './service-gaps.ts';
 
 const silences = suite('silences');
 
@@ -35,8 +35,10 @@ silences('uses the process clock by default', () => {
   const beforeMs = processMs();
   const marks = new ServiceMarks();
   marks.mark(performance.now());
+  const afterMs = processMs();
   const { lastMs } = marks.findGap(beforeMs - 1);
-  assert.ok(Math.abs(lastMs - beforeMs) < 5, `${lastMs - beforeMs}`);
+  // The time of a mark is rounded down to its slot.
+  assert.ok(beforeMs - GAP_MS_MIN < lastMs && lastMs <= afterMs, `${lastMs - beforeMs}`);
 });
 
 silences.run();
