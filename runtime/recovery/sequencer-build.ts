@@ -133,8 +133,11 @@ class Scan {
   readonly #client: LogAccess;
   readonly #k: number;
   readonly #streams = new Map<StreamId, number[]>();
-  /** The checkpoint parts found so far, by the base of their checkpoint. */
-  readonly #parts = new Map<Position, CheckpointPart[]>();
+  /**
+   * The checkpoint parts found so far, by base and number of parts. Two threads may write checkpoints with
+   * the same base at once. Their parts are interchangeable only if there are equally many.
+   */
+  readonly #parts = new Map<string, CheckpointPart[]>();
   readonly #historyStart: Position;
   #checkpoint: readonly CheckpointPart[] | undefined;
   /** The lowest position that the scan must read. It rises when a complete checkpoint is found. */
@@ -223,9 +226,10 @@ class Scan {
     const { sequencer, capabilities } = this.#client.memory;
     const mayBeOfStore = capabilities.outlivesProcess || sequencer.builtEpoch() === 0;
     if (part.records.length === 0 && mayBeOfStore) return;
-    const parts = this.#parts.get(part.base) ?? [];
+    const key = `${part.base}/${part.parts}`;
+    const parts = this.#parts.get(key) ?? [];
     if (!parts.some((found) => found.part === part.part)) parts.push(part);
-    this.#parts.set(part.base, parts);
+    this.#parts.set(key, parts);
     if (parts.length < part.parts) return;
     this.#checkpoint = parts;
     this.end = Math.max(this.end, part.base);

@@ -42,12 +42,17 @@ export function* checkpointStreams(
     return;
   const records = yield* copyRecords(client);
   if (records === undefined) return;
-  sequencer.raiseCheckpointPosition(base);
   const { backpointers, entryBytesMax } = sizes;
   // The scan of a store ignores checkpoints without records, so a log without streams lists one empty stream.
   if (records.length === 0) records.push({ stream: 0, positions: Array(backpointers).fill(-1) });
-  for (const payload of encodeCheckpoint(base, records, backpointers, entryBytesMax)) {
-    yield* appendSystemEntry(client, payload);
+  try {
+    for (const payload of encodeCheckpoint(base, records, backpointers, entryBytesMax)) {
+      yield* appendSystemEntry(client, payload);
+    }
+  } finally {
+    // Raise the position only now: close() stops the housekeeper, so it must not rely on an unfinished
+    // checkpoint. A failed one counts, or else a full log would be filled further with partial checkpoints.
+    sequencer.raiseCheckpointPosition(base);
   }
 }
 

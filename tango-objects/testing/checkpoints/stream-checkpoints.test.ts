@@ -1,4 +1,4 @@
-/** An empty stream checkpoint would hide every object from the next sequencer. */
+/** Tests stream checkpoints. An empty or incomplete one would hide objects from the next sequencer. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { encodeCheckpoint } from '../../../actors/stream-checkpoint.ts';
 import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
+import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { clientOn } from '../../../runtime/log/thread-client.ts';
 import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
 import { smallLog } from '../../../runtime/testing/simulation/small-log.ts';
@@ -17,7 +18,8 @@ import { attachScripted } from '../support/scripted-tango.ts';
 
 const checkpoints = withCaseFilter(suite('stream checkpoints'));
 
-checkpoints('writes no stream checkpoint before the sequencer of a store is built', () => {
+/** Creates a client of a store that has no actors, so that its appends never complete. */
+function lonelyClient(): LogClient {
   const { memory } = smallLog({
     storageUnits: 1,
     replicas: 1,
@@ -26,12 +28,17 @@ checkpoints('writes no stream checkpoint before the sequencer of a store is buil
     isKept: true,
   });
   const thread = memory.threads.claim(0, 1);
-  const client = clientOn({
+  return clientOn({
     memory,
     thread,
     flight: new Flight(memory.threads, thread),
     times: DEFAULT_TIMES,
   });
+}
+
+checkpoints('writes no stream checkpoint before the sequencer of a store is built', () => {
+  const client = lonelyClient();
+  const { memory } = client;
   let appends = 0;
   client.append = () => void appends++;
   memory.sequencer.setTail(10);
@@ -49,6 +56,45 @@ checkpoints('writes no stream checkpoint before the sequencer of a store is buil
   memory.sequencer.raiseGrantLimit(30);
   checkpointStreams(client, 1).next();
   assert.is(appends, 2);
+});
+
+checkpoints('an unfinished stream checkpoint does not postpone the next; a failed one does', () => {
+  const client = lonelyClient();
+  const { sequencer } = client.memory;
+  let appends = 0;
+  client.append = () => void appends++;
+  sequencer.setBuilt(1);
+  sequencer.setTail(10);
+  checkpointStreams(client, 1).next();
+  const second = checkpointStreams(client, 1);
+  second.next();
+  assert.is(appends, 2);
+  assert.throws(() => second.throw(new Error('the log is full')), /full/);
+  checkpointStreams(client, 1).next();
+  assert.is(appends, 2);
+});
+
+checkpoints('parts of two stream checkpoints with the same base are not mixed', async () => {
+  const tango = await open({ compaction: false });
+  try {
+    for (const stream of [1, 2, 3]) await tango.log.append(Uint8Array.of(0), { streams: [stream] });
+    const { sequencer } = new LogMemory(tango.handle.buffers);
+    const { streamsKnown, backpointers } = sequencer;
+    const base = tango.log.tailSync();
+    const record = { stream: 0, positions: Array(backpointers).fill(-1) };
+    const partsOf = (count: number) =>
+      encodeCheckpoint(base, Array(count).fill(record), backpointers, 1);
+    const writer = await attachScripted(tango.handle);
+    // Both checkpoints are incomplete, so the scan has to continue below their base.
+    writer.appendSystem(partsOf(2)[1]);
+    writer.appendSystem(partsOf(3)[2]);
+    await writer.close();
+    sequencer.resetStreams(0);
+    await tango.log.reconfigure({ sequencer: 'replace' });
+    assert.is(sequencer.streamsKnown, streamsKnown);
+  } finally {
+    await tango.close();
+  }
 });
 
 checkpoints(

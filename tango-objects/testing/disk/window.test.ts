@@ -16,7 +16,6 @@ import { segmentOffset } from '../../../runtime/journal/segments.ts';
 import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
 import { readHeader } from '../../../runtime/journal/store-shape.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
-import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
@@ -57,17 +56,6 @@ function openStore(options: OpenOptions = {}): Promise<Tango> {
 async function reopen(tango: Tango, options?: OpenOptions): Promise<Tango> {
   await tango.close();
   return openStore(options);
-}
-
-/**
- * Closes a store so that the next open does not scan its old entries. close() alone may write no checkpoint
- * of the streams, if the housekeeper has just begun one that the close then interrupts.
- */
-async function closeWithStreamCheckpoint(tango: Tango): Promise<void> {
-  const { client, link } = viewsOf(tango);
-  const tail = client.tail();
-  while (client.tail() === tail) await link.run(checkpointStreams(client, 0));
-  await tango.close();
 }
 
 function assertEvicted(tango: Tango, position: number): void {
@@ -189,7 +177,7 @@ window('damage in old history is reported when it is read, and can be trimmed aw
   let tango = await openStore();
   const steps = await writeHistory(tango, STEPS);
   await tango.checkpoint();
-  await closeWithStreamCheckpoint(tango);
+  await tango.close();
   const offset = damage('value 60');
   tango = await openStore();
   assertBytes((await tango.register<Uint8Array>('value')).get(), `value ${STEPS - 1}`);
@@ -221,7 +209,7 @@ window('a damaged checkpoint record affects only the history that depends on it'
     await (await tango.counter('rounds')).add(1);
     await tango.checkpoint();
   }
-  await closeWithStreamCheckpoint(tango);
+  await tango.close();
   // Without its first header the whole segment is lost. It holds the third checkpoint.
   const bytes = readFileSync(storeFile());
   const start = segmentOffset(0, 0);
@@ -265,7 +253,7 @@ window('log.trimPrefix removes damaged application entries', async () => {
   const positions = [];
   for (let i = 0; i < 3 * WINDOW_STEPS; i++)
     positions.push(await tango.log.append(bytesOf(`entry ${i}`)));
-  await closeWithStreamCheckpoint(tango);
+  await tango.close();
   const offset = damage('entry 20');
   // This also shows that a log without streams is not scanned from its start.
   tango = await openStore(options);
