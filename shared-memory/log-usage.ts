@@ -4,7 +4,7 @@
  * contents depends on them.
  *
  *    0 +---------------------------------------------------------------+
- *      | the fields TOTAL to MEASURED_TOTAL, 64 bits each              |
+ *      | the fields TOTAL to RECLAIMED_TO, 64 bits each                |
  *  128 +---------------------------------------------------------------+
  *      | a ring of samples: sample k is the position at which the      |
  *      | total bytes passed k × the step size                          |
@@ -35,6 +35,8 @@ const [TRACKED_GROWTH, TRACKED_BYTES, BULK_REMOVALS] = [5, 6, 7];
 const [BASE_DATA, BASE_BYTES, BASE_REMOVALS] = [8, 9, 10];
 /** The value of TOTAL at the last measurement. */
 const MEASURED_TOTAL = 11;
+/** The value of reclaimedTo(). */
+const RECLAIMED_TO = 12;
 /** The number of 64-bit words before the ring. */
 const FIELDS = 16;
 
@@ -169,6 +171,16 @@ export class LogUsage {
       DISK_FREE,
       Number.isFinite(bytes) ? Math.max(0, Math.floor(bytes)) + 1 : 0,
     );
+  }
+
+  /** Returns a trim mark such that diskFree() includes all the space that trimming up to it has freed. */
+  reclaimedTo(): number {
+    return loadLong(this.#longs, RECLAIMED_TO);
+  }
+
+  /** Call it AFTER setDiskFree(). */
+  raiseReclaimedTo(trimMark: number): void {
+    raiseLong(this.#longs, RECLAIMED_TO, trimMark);
   }
 
   /** Returns the position below which the log is only history: trimming there would change no object. */

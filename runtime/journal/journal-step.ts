@@ -141,7 +141,11 @@ export class JournalStep {
       const bytes = file.growthMax && client.outsideFlight(() => file.growthMax?.(size));
       this.#growth = { bytes: bytes ?? Number.POSITIVE_INFINITY, atMs, size };
     }
-    client.memory.usage.setDiskFree(writer.freeBytes(this.#growth.bytes));
+    const { sequencer, usage } = client.memory;
+    usage.setDiskFree(writer.freeBytes(this.#growth.bytes));
+    // A trim that frees no segment is not recorded until the next batch, and changes nothing here.
+    const trimMark = sequencer.trimMark();
+    usage.raiseReclaimedTo(writer.segments.isFreedBy(trimMark) ? writer.trimMark : trimMark);
   }
 
   /** Advances the durable mark, wakes waiting threads, and allows the sequencer to grant more positions. */

@@ -103,7 +103,11 @@ export class LogSpace {
    */
   capacity(): number {
     const { memory } = this.#client;
-    if (memory.sizes.hasWindow) return Math.min(this.limit, this.used() + this.free());
+    if (memory.sizes.hasWindow) {
+      // Count the trimmed bytes that free() does not include yet, or every trim would lower the data limit.
+      const from = Math.min(memory.usage.reclaimedTo(), memory.sequencer.trimMark());
+      return Math.min(this.limit, this.used(from) + this.free());
+    }
     const { count, chunkBytes } = memory.unit(0).chunks;
     // Include the unit's slot table, so that a unit of the maximum size reports its nominal size.
     return Math.min(
@@ -114,7 +118,7 @@ export class LogSpace {
 
   /** Returns whether the free disk space is a tighter bound than the limit. */
   isBoundByDisk(): boolean {
-    return this.#client.memory.sizes.hasWindow === true && this.used() + this.free() < this.limit;
+    return this.#client.memory.sizes.hasWindow === true && this.capacity() < this.limit;
   }
 
   /** Describes the limit for an error message. */
@@ -163,10 +167,13 @@ export class LogSpace {
     return fewest * chunkBytes * this.chains;
   }
 
-  /** Returns whether a storage unit, or another process, has yet to free the space of trimmed positions. */
+  /**
+   * Returns whether free() has yet to include the space of trimmed positions. In a store, a trim frees space
+   * only after it is durable and every process has applied it.
+   */
   isReclaiming(): boolean {
     const { memory, map } = this.#client;
-    if ((memory.storeProgress?.retainedFrom() ?? Infinity) < memory.sequencer.trimMark())
+    if (memory.sizes.hasWindow && memory.usage.reclaimedTo() < memory.sequencer.trimMark())
       return true;
     return map.units().some((unit) => memory.unit(unit).slots.needsReclaim);
   }

@@ -37,12 +37,16 @@ export class StoreSpace {
     const { cursor } = this.#gateway;
     const nowMs = this.#client.context.now();
     const before = this.#listed;
+    // Read this BEFORE listing the segments, which then frees at least the segments below it.
+    const retainedFrom = this.#client.memory.storeProgress?.retainedFrom() ?? 0;
+    const reclaimedTo = Math.min(cursor.last.trimMark, retainedFrom);
     const writer = this.#segments();
     if (writer === undefined) return;
     const isIdle = cursor.last.number === this.#measured.number && this.#listed === before;
     if (!isIdle || nowMs >= this.#measured.ms + IDLE_MEASURE_MS) {
       this.#measured = { number: cursor.last.number, ms: nowMs };
       this.#publishFreeSpace(this.#grow(writer));
+      this.#client.memory.usage.raiseReclaimedTo(reclaimedTo);
     }
     if (this.#shrinking.isDue(writer.segments, nowMs)) this.#shrink();
   }

@@ -15,7 +15,7 @@ export const OVERSHOOT = 1.5;
 /** Changes wait once the log occupies this share of the slots in its storage units. */
 const POSITIONS_SHARE_MAX = 7 / 8;
 const POLL_MS = 1;
-/** How long a change waits for another thread to release a hold, or for memory to be reclaimed. */
+/** How long a change waits for another thread to release a hold, or for space to be reclaimed. */
 const WAIT_MS_MAX = 5000;
 
 /** What Backpressure needs from Compaction. */
@@ -62,11 +62,16 @@ export class Backpressure {
     // Stop waiting if the disk rejects writes. The append reports that error.
     for (; this.lacksSpace(bytes) && sequencer.rejectReason() === 0; yield* pause(POLL_MS)) {
       if (!compaction.isOn) return false;
-      const trimMark = sequencer.trimMark();
+      const [trimMark, start] = [sequencer.trimMark(), this.#garbage.start];
+      const wasWriting = compaction.isWriting;
       yield* compaction.runForSpace();
+      // Read this BEFORE the space, which may be reclaimed at any moment.
+      const isReclaiming = client.space.isReclaiming();
       if (!this.lacksSpace(bytes)) return true;
-      // There is no timeout as long as some thread is making progress.
-      if (compaction.isRunning || compaction.isWriting || sequencer.trimMark() !== trimMark) {
+      // There is no timeout as long as some thread is making progress. A checkpoint that another thread has
+      // finished during this round counts, because the trim that follows it may still be missing.
+      const hasMoved = sequencer.trimMark() !== trimMark || this.#garbage.start !== start;
+      if (hasMoved || wasWriting || compaction.isWriting || compaction.isRunning) {
         endMs = client.context.now() + WAIT_MS_MAX;
         continue;
       }
@@ -82,7 +87,7 @@ export class Backpressure {
         if (!compaction.isWriting) this.#forcedAt = client.tail();
         continue;
       }
-      const mayImprove = client.space.isReclaiming() || (isHeld && hold !== this.#stuckHold);
+      const mayImprove = isReclaiming || (isHeld && hold !== this.#stuckHold);
       if (mayImprove && client.context.now() < endMs) continue;
       this.#stuckHold = hold;
       return false;

@@ -158,4 +158,26 @@ test('a store on a full disk can be opened and read, and deleting frees space', 
   await shared.verify();
 });
 
+for (const processes of [true, false]) {
+  test(`the space that a trim frees is not mistaken for a full disk: processes=${processes}`, async () => {
+    const options = shared.options({ processes, durability: 'later' });
+    const openLimited = () => shared.add(Peer.inProcess(24 * 1024)).open(options);
+    const first = await openLimited();
+    const second = processes ? await openLimited() : first;
+    // The data stays well below its limit, but the changes and checkpoints fill the disk again and again.
+    const work = async (peer: Peer, firstKey: number): Promise<void> => {
+      for (let round = 0; round < 60; round++) {
+        await write(peer, 100, 100, firstKey + 100 * (round % 8));
+        // Only a change that adds data is checked against the data limit.
+        await peer.run(
+          async ({ tango }, key) => (await tango.set('set')).add(key),
+          firstKey + round,
+        );
+      }
+    };
+    await Promise.all([work(first, 0), work(second, 10_000)]);
+    assert.is(await first.run(async ({ tango }) => (await tango.set('set')).size), 120);
+  });
+}
+
 all.run();
