@@ -15,6 +15,8 @@ export function printFile({ file, passed, failed, seconds, cpuS, problems }: Tes
   const verdict = problems.length === 0 ? 'ok  ' : 'FAIL';
   const times = `${seconds.toFixed(1)} s, CPU ${cpuS.toFixed(1)} s`;
   console.log(`${verdict}  ${nameOf(file).padEnd(62)} ${sum}, ${times}`);
+  // The summary repeats these, but a run that is interrupted has no summary.
+  for (const problem of problems) console.log(`      ${problem}`);
 }
 
 /** Prints the summary. Returns true if at least one test passed and none failed. */
