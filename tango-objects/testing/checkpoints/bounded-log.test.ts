@@ -20,7 +20,7 @@ import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { codeOf, LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const bounded = withCaseFilter(suite('bounded log'));
 
@@ -381,18 +381,23 @@ inLongRun(bounded)(
     const other = await logs.attach(one);
     const maps = [await one.map<number, number>('a'), await other.map<number, number>('b')];
     const { free } = LogSpace.prototype;
-    let checks = 0;
+    // While a thread compacts, each of its changes checks the space. How long that lasts depends on the load.
+    const isCompacting = () => [one, other].some((tango) => viewsOf(tango).compaction.isBusy);
+    let [checks, changes] = [0, 0];
     LogSpace.prototype.free = function (...args) {
-      checks++;
+      if (!isCompacting()) checks++;
       return free.apply(this, args);
     };
     try {
-      for (let i = 0; i < 80_000; i++) await maps[i % 2].set(i % 10, i);
+      for (let i = 0; i < 80_000; i++) {
+        if (!isCompacting()) changes++;
+        await maps[i % 2].set(i % 10, i);
+      }
     } finally {
       LogSpace.prototype.free = free;
     }
     assert.ok(one.stats().log.units[0].watermark > 40_000, 'the log is trimmed again and again');
-    assert.ok(checks < 20_000, `free space checks: ${checks}`);
+    assert.ok(checks < changes / 10, `free space checks: ${checks}, changes: ${changes}`);
   },
 );
 

@@ -46,7 +46,7 @@ drop('a dropped object ends for every thread, and its name can be reused', async
 });
 
 drop('handles invalid names, unknown names and calls inside a transaction', async () => {
-  const tango = await logs.open();
+  const tango = await logs.open({ compaction: false });
   const map = await tango.map('m');
   for (const name of [5, undefined, 'x'.repeat(1025)]) {
     assert.is(await codeOf(() => tango.drop(name as string)), 'ERR_INVALID_ARGUMENT');

@@ -8,7 +8,8 @@ import type { Tango } from '../../tango.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 1024 * 1024;
-const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
+// Some tests assert that a call appends nothing, so no checkpoint may be written in the background.
+const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct', compaction: false });
 const cases = suite('keys and values');
 
 cases.after.each(() => logs.close());
@@ -72,7 +73,7 @@ cases('keys are equal exactly as in a Map, including unusual keys', async () => 
 });
 
 cases('accepts a key of 65536 characters, and rejects a longer key with its size', async () => {
-  // Use a log that fits all the keys, because this thread blocks and so cannot free space.
+  // Use a log that fits all the keys, because nothing is trimmed.
   const tango = await logs.open({ logBytes: 16 * MIB });
   const keyed = await keyedOf(tango);
   for (const [name, one] of Object.entries(keyed)) {

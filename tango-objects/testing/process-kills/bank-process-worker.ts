@@ -101,14 +101,26 @@ async function killJournals(tango: Tango, ms: number, isOver: () => boolean): Pr
   }
 }
 
-async function find(tango: Tango, bank: DiskBank, openMs: number): Promise<RecoveredState> {
+/** Reads the entries of STREAM. Starts again if compaction trims the log meanwhile. */
+async function readStream(
+  tango: Tango,
+): Promise<Pick<RecoveredState, 'trimMark' | 'tail' | 'entries'>> {
   const { sequencer } = new LogMemory(tango.handle.buffers);
-  const trimMark = sequencer.trimMark();
-  const tail = tango.log.tailSync();
+  const [trimMark, tail] = [sequencer.trimMark(), tango.log.tailSync()];
   const entries: Placed[] = [];
-  for await (const { position, payload } of tango.log.entries({ streams: [STREAM] })) {
-    entries.push([position, textOf(payload)]);
+  try {
+    for await (const { position, payload } of tango.log.entries({ streams: [STREAM] })) {
+      entries.push([position, textOf(payload)]);
+    }
+  } catch (error) {
+    if ((error as TangoError).code !== 'ERR_TRIMMED' || sequencer.trimMark() === trimMark)
+      throw error;
   }
+  return sequencer.trimMark() === trimMark ? { trimMark, tail, entries } : readStream(tango);
+}
+
+async function find(tango: Tango, bank: DiskBank, openMs: number): Promise<RecoveredState> {
+  const stream = await readStream(tango);
   const { balances, tellers, counter } = bank;
   // The threads that held the lock or waited for it are dead, so it must be free.
   const hold = await bank.lock.acquire();
@@ -118,7 +130,7 @@ async function find(tango: Tango, bank: DiskBank, openMs: number): Promise<Recov
     balances: [...balances].sort(([a], [b]) => a - b).map(([, balance]) => balance),
     tellers: [...tellers].map(([name, number]) => [name, number, tellers.versionOf(name) ?? -1]),
     counter: counter.value,
-    ...{ trimMark, tail, entries, token: hold.token, openMs, readMs },
+    ...{ ...stream, token: hold.token, openMs, readMs },
   };
 }
 

@@ -396,15 +396,22 @@ rules('a change waits for the large one before it', async () => {
   const { tango } = await withThreads();
   const map = await tango.map<string, string>('m');
   const { inParts } = RecordAppender.prototype;
+  let isHeld = true;
   RecordAppender.prototype.inParts = function* (record) {
-    yield* pause(5);
+    while (isHeld) yield* pause(1);
     return yield* inParts.call(this, record);
   };
   try {
     const large = map.set('k', 'large '.repeat(20_000));
     await null;
-    await Promise.all([large, map.set('k', 'small')]);
+    const small = map.set('k', 'small');
+    // If the small change did not wait, it would be sent in this tick, and precede this entry.
+    await new Promise((resolve) => setImmediate(resolve));
+    await tango.log.append(Uint8Array.of(1));
+    isHeld = false;
+    await Promise.all([large, small]);
   } finally {
+    isHeld = false;
     RecordAppender.prototype.inParts = inParts;
   }
   assert.is(map.get('k'), 'small');
