@@ -135,7 +135,7 @@ class Scan {
   readonly #streams = new Map<StreamId, number[]>();
   /**
    * The checkpoint parts found so far, by base and number of parts. Two threads may write checkpoints with
-   * the same base at once. Their parts are interchangeable only if there are equally many.
+   * the same key at once, with the streams in different orders, so a list keeps the parts of both.
    */
   readonly #parts = new Map<string, CheckpointPart[]>();
   readonly #historyStart: Position;
@@ -213,13 +213,16 @@ class Scan {
       if (positions === undefined) this.#streams.set(stream, [position]);
       else if (positions.length < this.#k) positions.push(position);
     }
-    if (payload === undefined || this.#checkpoint !== undefined) return;
+    if (payload === undefined) return;
     const part = decodeCheckpoint(payload, this.#k);
     // Ignore a checkpoint whose base is above its own position: the tail has moved back since it was taken.
     if (part !== undefined && part.base <= position) this.#collect(part);
   }
 
-  /** Records a checkpoint part. The first complete checkpoint ends the scan at its base. */
+  /**
+   * Records a checkpoint part. The first complete checkpoint ends the scan at its base. A thread writes its
+   * parts in order, so whichever thread wrote the last part, the scan finds all of its other parts by then.
+   */
   #collect(part: CheckpointPart): void {
     // Ignore an empty checkpoint in a log that comes from a store: older versions could write one although
     // the store had streams. A built epoch of 0 may mean that a store is still being opened.
@@ -228,9 +231,10 @@ class Scan {
     if (part.records.length === 0 && mayBeOfStore) return;
     const key = `${part.base}/${part.parts}`;
     const parts = this.#parts.get(key) ?? [];
-    if (!parts.some((found) => found.part === part.part)) parts.push(part);
+    parts.push(part);
     this.#parts.set(key, parts);
-    if (parts.length < part.parts) return;
+    if (this.#checkpoint !== undefined) return;
+    if (new Set(parts.map((found) => found.part)).size < part.parts) return;
     this.#checkpoint = parts;
     this.end = Math.max(this.end, part.base);
   }

@@ -19,7 +19,7 @@ import { attachScripted } from '../support/scripted-tango.ts';
 const checkpoints = withCaseFilter(suite('stream checkpoints'));
 
 /** Creates a client of a store that has no actors, so that its appends never complete. */
-function lonelyClient(): LogClient {
+function clientWithoutActors(): LogClient {
   const { memory } = smallLog({
     storageUnits: 1,
     replicas: 1,
@@ -37,7 +37,7 @@ function lonelyClient(): LogClient {
 }
 
 checkpoints('writes no stream checkpoint before the sequencer of a store is built', () => {
-  const client = lonelyClient();
+  const client = clientWithoutActors();
   const { memory } = client;
   let appends = 0;
   client.append = () => void appends++;
@@ -59,7 +59,7 @@ checkpoints('writes no stream checkpoint before the sequencer of a store is buil
 });
 
 checkpoints('an unfinished stream checkpoint does not postpone the next; a failed one does', () => {
-  const client = lonelyClient();
+  const client = clientWithoutActors();
   const { sequencer } = client.memory;
   let appends = 0;
   client.append = () => void appends++;
@@ -74,28 +74,40 @@ checkpoints('an unfinished stream checkpoint does not postpone the next; a faile
   assert.is(appends, 2);
 });
 
-checkpoints('parts of two stream checkpoints with the same base are not mixed', async () => {
-  const tango = await open({ compaction: false });
-  try {
-    for (const stream of [1, 2, 3]) await tango.log.append(Uint8Array.of(0), { streams: [stream] });
-    const { sequencer } = new LogMemory(tango.handle.buffers);
-    const { streamsKnown, backpointers } = sequencer;
-    const base = tango.log.tailSync();
-    const record = { stream: 0, positions: Array(backpointers).fill(-1) };
-    const partsOf = (count: number) =>
-      encodeCheckpoint(base, Array(count).fill(record), backpointers, 1);
-    const writer = await attachScripted(tango.handle);
-    // Both checkpoints are incomplete, so the scan has to continue below their base.
-    writer.appendSystem(partsOf(2)[1]);
-    writer.appendSystem(partsOf(3)[2]);
-    await writer.close();
-    sequencer.resetStreams(0);
-    await tango.log.reconfigure({ sequencer: 'replace' });
-    assert.is(sequencer.streamsKnown, streamsKnown);
-  } finally {
-    await tango.close();
-  }
-});
+/** Each part is given as the stream that it lists, its index, and the number of parts. */
+const CONCURRENT_CHECKPOINTS = {
+  'equal lengths, one is complete': ['1 0/3', '2 1/3', '3 0/3', '1 1/3', '3 2/3'],
+  'different lengths, neither is complete': ['1 0/3', '2 1/3', '2 0/4', '1 1/4', '4 2/4'],
+};
+
+for (const [name, parts] of Object.entries(CONCURRENT_CHECKPOINTS)) {
+  checkpoints(`two stream checkpoints with the same base hide no stream: ${name}`, async () => {
+    const tango = await open({ compaction: false });
+    try {
+      const positions = [-1];
+      for (const stream of [1, 2, 3])
+        positions.push(await tango.log.append(Uint8Array.of(0), { streams: [stream] }));
+      const { sequencer } = new LogMemory(tango.handle.buffers);
+      const { streamsKnown, backpointers } = sequencer;
+      const base = tango.log.tailSync();
+      const writer = await attachScripted(tango.handle);
+      for (const text of parts) {
+        const [stream, part, count] = text.split(/[ /]/).map(Number);
+        const record = { stream, positions: Array(backpointers).fill(-1) };
+        record.positions[0] = positions[stream] ?? -1;
+        writer.appendSystem(
+          encodeCheckpoint(base, Array(count).fill(record), backpointers, 1)[part],
+        );
+      }
+      await writer.close();
+      sequencer.resetStreams(0);
+      await tango.log.reconfigure({ sequencer: 'replace' });
+      assert.is(sequencer.streamsKnown, streamsKnown);
+    } finally {
+      await tango.close();
+    }
+  });
+}
 
 checkpoints(
   'an empty stream checkpoint from an earlier version hides no streams after a restart or failover',
