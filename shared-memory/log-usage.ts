@@ -178,9 +178,9 @@ export class LogUsage {
     return loadLong(this.#longs, RECLAIMED_TO);
   }
 
-  /** Call it AFTER setDiskFree(). */
-  raiseReclaimedTo(trimMark: number): void {
-    raiseLong(this.#longs, RECLAIMED_TO, trimMark);
+  /** Call it AFTER setDiskFree(). The mark decreases if a frozen process resumes and retains old entries. */
+  setReclaimedTo(trimMark: number): void {
+    storeLong(this.#longs, RECLAIMED_TO, trimMark);
   }
 
   /** Returns the position below which the log is only history: trimming there would change no object. */

@@ -143,9 +143,9 @@ export class JournalStep {
     }
     const { sequencer, usage } = client.memory;
     usage.setDiskFree(writer.freeBytes(this.#growth.bytes));
-    // A trim that frees no segment is not recorded until the next batch, and changes nothing here.
+    // A trim that frees no segment counts as reclaimed, although only the next batch will record it.
     const trimMark = sequencer.trimMark();
-    usage.raiseReclaimedTo(writer.segments.isFreedBy(trimMark) ? writer.trimMark : trimMark);
+    usage.setReclaimedTo(writer.segments.isFreedBy(trimMark) ? writer.trimMark : trimMark);
   }
 
   /** Advances the durable mark, wakes waiting threads, and allows the sequencer to grant more positions. */

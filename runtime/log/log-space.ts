@@ -103,11 +103,7 @@ export class LogSpace {
    */
   capacity(): number {
     const { memory } = this.#client;
-    if (memory.sizes.hasWindow) {
-      // Count the trimmed bytes that free() does not include yet, or every trim would lower the data limit.
-      const from = Math.min(memory.usage.reclaimedTo(), memory.sequencer.trimMark());
-      return Math.min(this.limit, this.used(from) + this.free());
-    }
+    if (memory.sizes.hasWindow) return Math.min(this.limit, this.total());
     const { count, chunkBytes } = memory.unit(0).chunks;
     // Include the unit's slot table, so that a unit of the maximum size reports its nominal size.
     return Math.min(
@@ -116,9 +112,19 @@ export class LogSpace {
     );
   }
 
+  /**
+   * Returns the used and the free bytes together, regardless of the limit. In a store, this includes trimmed
+   * bytes that free() does not include yet, so that the result does not drop after every trim.
+   */
+  total(): number {
+    const { sizes, usage, sequencer } = this.#client.memory;
+    const reclaimedTo = sizes.hasWindow ? usage.reclaimedTo() : Number.POSITIVE_INFINITY;
+    return this.used(Math.min(reclaimedTo, sequencer.trimMark())) + this.free();
+  }
+
   /** Returns whether the free disk space is a tighter bound than the limit. */
   isBoundByDisk(): boolean {
-    return this.#client.memory.sizes.hasWindow === true && this.capacity() < this.limit;
+    return this.#client.memory.sizes.hasWindow === true && this.used() + this.free() < this.limit;
   }
 
   /** Describes the limit for an error message. */

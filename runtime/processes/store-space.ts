@@ -37,7 +37,7 @@ export class StoreSpace {
     const { cursor } = this.#gateway;
     const nowMs = this.#client.context.now();
     const before = this.#listed;
-    // Read this BEFORE listing the segments, which then frees at least the segments below it.
+    // Read the marks BEFORE the listing, which counts the segments below both of them as free.
     const retainedFrom = this.#client.memory.storeProgress?.retainedFrom() ?? 0;
     const reclaimedTo = Math.min(cursor.last.trimMark, retainedFrom);
     const writer = this.#segments();
@@ -46,7 +46,7 @@ export class StoreSpace {
     if (!isIdle || nowMs >= this.#measured.ms + IDLE_MEASURE_MS) {
       this.#measured = { number: cursor.last.number, ms: nowMs };
       this.#publishFreeSpace(this.#grow(writer));
-      this.#client.memory.usage.raiseReclaimedTo(reclaimedTo);
+      this.#client.memory.usage.setReclaimedTo(reclaimedTo);
     }
     if (this.#shrinking.isDue(writer.segments, nowMs)) this.#shrink();
   }

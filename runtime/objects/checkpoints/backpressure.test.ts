@@ -1,11 +1,11 @@
-/** Tests that a change is not rejected because another thread made progress at an unlucky moment. */
+/** Tests that a change is not rejected while other threads are about to free the space for it. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Backpressure } from './backpressure.ts';
 
 const backpressure = suite('backpressure');
 
-/** A store on a full disk. `duringRun` and `afterFree` play the part of the other threads. */
+/** A store on a full disk. `duringRun` and `afterFree` simulate the other threads. */
 class FullDisk {
   free = 0;
   isWriting = false;
@@ -58,7 +58,7 @@ class FullDisk {
   }
 }
 
-backpressure('rejects a change at once if no space is on its way', () => {
+backpressure('rejects a change at once if no space is being freed', () => {
   const disk = new FullDisk();
   assert.equal([disk.makeSpace(), disk.runs], [false, 1]);
 });

@@ -280,7 +280,7 @@ export class Compaction {
   /** Returns the size above which the log is trimmed regardless of `historyBytes`. */
   #usedMax(): number {
     const { space } = this.#context.client;
-    const physical = space.used() + space.free() - this.backpressure.reservedBytes();
+    const physical = space.total() - this.backpressure.reservedBytes();
     return BYTES_SHARE * Math.min(space.limit, physical);
   }
 
