@@ -21,11 +21,11 @@ mkdirSync(folder);
 let files = 0;
 
 /** Runs a module whose default export has these fields, and whose trials open no log. */
-async function run(fields: string, settings = '', name = `${files++}.mjs`) {
+async function run(fields: string, settings = '', name = `${files++}.mjs`, seconds = 0.02) {
   const text = `export default {\nsettings: () => ({ log: false, ${settings} }), ${fields} };`;
   writeFileSync(join(folder, name), fields.startsWith('export') ? fields : text);
   const [workload] = await loadWorkloads(pathToFileURL(join(folder, name)).href);
-  return await runTiny(workload, {}, { seconds: 0.02 });
+  return await runTiny(workload, {}, { seconds });
 }
 
 modules('the example verifies its increments', async () => {
@@ -69,11 +69,6 @@ const LOADING: [string, RegExp, string?, string?][] = [
 ];
 const RUNNING: typeof LOADING = [
   ['client: () => () => null.x', /^an operation failed: Cannot read .* \(\d+\.mjs:2\)$/],
-  [
-    'client: ({ index }) => () => { while (!index); throw 7; }',
-    /^an operation failed: 7$/,
-    'clients: 2',
-  ],
   [`${CLIENT}, setUp: () => ({ f() {} })`, /^the result of setUp must be cloneable/],
   [`${CLIENT}, setUp: () => ({ a: new (class A {})() })`, /cloneable.*: it contains a A$/],
   ['client: () => ({ call: 1 })', /^client failed: it must return a function/],
@@ -87,6 +82,16 @@ for (const [fields, message, settings, name] of [...LOADING, ...someOf(RUNNING, 
     assert.match(await run(fields, settings, name).then(String, (error) => error.message), message);
   });
 }
+
+inLongRun(modules)('reports the error of one client while another never returns', async () => {
+  const client = 'client: ({ index }) => () => { while (!index); throw 7; }';
+  // The error ends the trial. A short trial or warm-up could end before the second client has made a call.
+  const outcome = await run(client, 'clients: 2, warmUpMs: 0', undefined, 30).then(
+    String,
+    (error) => error.message,
+  );
+  assert.is(outcome, 'an operation failed: 7');
+});
 
 modules('fails a trial whose statistics contradict its knobs', () => {
   const judge = (link: string, given: object, { durability = 'memory', call = 'usual' } = {}) => {
