@@ -1,6 +1,7 @@
 /** Tests that a change is not rejected while other threads are about to free the space for it. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { pause } from '../records/log.ts';
 import { Backpressure } from './backpressure.ts';
 
 const backpressure = suite('backpressure');
@@ -38,9 +39,9 @@ class FullDisk {
       get isWriting() {
         return disk.isWriting;
       },
-      // biome-ignore lint/correctness/useYield: the run does not wait for anything.
       *runForSpace() {
         disk.runs++;
+        yield* pause(1);
         disk.duringRun();
       },
     };
