@@ -6,8 +6,8 @@ import type { DirectoryUse } from './directory-holder.ts';
 import { type DirectoryLock, lockDirectory } from './directory-lock.ts';
 import { DiskFolder, makeFolder } from './disk-folder.ts';
 import { isFull } from './journal-folder.ts';
+import { loadLocks } from './lock-addon.ts';
 import { STORE_NAME } from './store-file.ts';
-import { loadLocks } from './system-lock.ts';
 
 export interface StoreDirectory {
   readonly path: string;

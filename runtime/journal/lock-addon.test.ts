@@ -2,9 +2,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
-import { loadLocks } from './system-lock.ts';
+import { loadLocks } from './lock-addon.ts';
 
-const systemLock = suite('system-lock');
+const systemLock = suite('lock-addon');
 
 systemLock('rejects a big-endian machine, and accepts a little-endian machine', () => {
   assert.throws(
