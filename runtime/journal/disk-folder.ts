@@ -6,7 +6,9 @@ import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
+import { copyOwnership } from './file-ownership.ts';
 import type { JournalFile, JournalFolder, ReadableFile } from './journal-folder.ts';
+import { STORE_NAME } from './store-file.ts';
 
 /** The device and inode numbers, which identify a file among those that currently exist. */
 export interface FileIdentity {
@@ -41,10 +43,20 @@ export class DiskFolder implements JournalFolder {
     return unlessMissing(() => this.#open(name, flags));
   }
 
+  /** If the folder has a store, the new file gets the owner and mode of that store's file. */
   create(name: string): JournalFile {
+    const store = unlessMissing(() => fs.statSync(join(this.#path, STORE_NAME)));
     // Unlink instead of truncating, which would follow symlinks and affect others that have the file open.
     this.remove(name);
-    return this.#open(name, 'wx+');
+    // Start private: a descriptor that another user opens now would still work after the mode is set.
+    const file = this.#open(name, 'wx+', store === undefined ? 0o666 : 0o600);
+    try {
+      if (store !== undefined) copyOwnership(file.descriptor, store);
+    } catch (error) {
+      file.close();
+      throw error;
+    }
+    return file;
   }
 
   rename(from: string, to: string): void {
@@ -69,9 +81,9 @@ export class DiskFolder implements JournalFolder {
     }
   }
 
-  #open(name: string, flags: string): JournalFile {
+  #open(name: string, flags: string, mode?: number): DiskFile {
     return new DiskFile(
-      this.#system.openSync(join(this.#path, name), flags),
+      this.#system.openSync(join(this.#path, name), flags, mode),
       this.#system,
       this.#path,
     );
@@ -279,8 +291,16 @@ export function fileCheck(path: string, identity: FileIdentity): FileCheck {
 
 /** Returns true if `path` exists and refers to the file with this identity. */
 export function isSameFile(path: string, { dev, ino }: FileIdentity): boolean {
-  const stats = unlessMissing(() => fs.statSync(path, { bigint: true }));
-  return stats?.ino === ino && stats.dev === dev;
+  const isWindows = process.platform === 'win32';
+  try {
+    const stats = unlessMissing(() => fs.statSync(path, { bigint: true }));
+    // On Windows, some versions of Node report another device number for a path than for an open file.
+    return stats?.ino === ino && (isWindows || stats.dev === dev);
+  } catch (error) {
+    // On Windows, a deleted file keeps its name while it is open, and every call on that name fails.
+    if (isWindows && codeOf(error) === 'EPERM') return false;
+    throw error;
+  }
 }
 
 export function unlessMissing<T>(call: () => T): T | undefined {
