@@ -11,7 +11,7 @@
  * prevents them from doing so. If such a version holds the folder, locking fails (folder-lock.ts).
  */
 
-import { ftruncateSync, realpathSync, writeFileSync } from 'node:fs';
+import { constants, ftruncateSync, realpathSync, writeSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
@@ -171,7 +171,8 @@ async function acquire(
     const holder = await removeDeadFolder(path, quietMs);
     if (holder !== undefined) throw lockedError(holder, directory);
   }
-  const file = await open(path, 'a+');
+  // Not 'a+': Windows cannot truncate a file that was opened for appending.
+  const file = await open(path, constants.O_RDWR | constants.O_CREAT);
   const lock = new DirectoryLock(directory, file);
   let hasLock = false;
   try {
@@ -205,7 +206,7 @@ async function acquire(
 /** Identifies the holder in the lock file. This only improves error messages, so a full disk is ignored. */
 function writeHolder(file: FileHandle, use: DirectoryUse): void {
   try {
-    writeFileSync(file.fd, JSON.stringify(thisThread(use)));
+    writeSync(file.fd, JSON.stringify(thisThread(use)), 0);
   } catch (error) {
     if (!isFull(error as Error)) throw error;
   }
