@@ -2,8 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as library from '../../index.ts';
-import { BASE_FIELDS } from '../../runtime/cluster/etcd/log-keys.ts';
-import { FORMAT as ETCD_FORMAT } from '../../runtime/cluster/etcd/prefix.ts';
+import { BASE_FIELDS, FORMAT as ETCD_FORMAT } from '../../runtime/cluster/etcd/log-keys.ts';
 import { SURVIVORS_FIELDS } from '../../runtime/cluster/gateway.ts';
 import { Absent, EARLIER } from '../../runtime/journal/batch.ts';
 import { FORMAT } from '../../runtime/journal/store-shape.ts';

@@ -48,7 +48,7 @@ test('a new log stores its sizes, including the defaults', async () => {
   assert.equal(await sizesWith('new', { backpointers: 8 }), { ...DEFAULT_SIZES, backpointers: 8 });
   const meta = JSON.parse(await admin.value('new/meta'));
   assert.equal(meta, {
-    format: 2,
+    format: 3,
     ...SIZES,
     logBytes: OLD_DEFAULT,
     hasLimit: false,

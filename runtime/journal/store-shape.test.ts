@@ -49,9 +49,13 @@ storeShape('an upgrade is durable when it returns, and changes only the format n
 });
 
 storeShape('a store opens whichever bytes of an upgrade were written', () => {
-  for (let written = 0; written < 2 ** 8; written++) {
+  // Each version may have been interrupted in its upgrade, so each byte may be of any format. Only the
+  // checksum and the first byte of the number differ between formats.
+  const headers = Array.from({ length: FORMAT }, (_, i) => headerOf(i + 1));
+  for (let mix = 0; mix < FORMAT ** 5; mix++) {
     const torn = headerOf(1);
-    for (let i = 0; i < 8; i++) if (written & (1 << i)) torn[8 + i] = UPGRADED[8 + i];
+    for (let i = 0; i < 5; i++)
+      torn[8 + i] = headers[Math.floor(mix / FORMAT ** i) % FORMAT][8 + i];
     checkRecovers(diskWith(torn));
   }
 });

@@ -21,7 +21,7 @@ import { BATCH_HEADER_BYTES } from './batch.ts';
 import { type JournalFile, writeFully } from './journal-folder.ts';
 
 /** The format that this version writes. It reads all earlier formats as well. */
-export const FORMAT = 2;
+export const FORMAT = 3;
 export const SHAPE_BYTES = 4096;
 /** Store ids are below this value. */
 export const ID_END = 2 ** 32;
@@ -138,14 +138,17 @@ export function upgradeFormat(file: JournalFile): void {
   file.sync();
 }
 
-/** Returns the format, or undefined if the block is damaged. An interrupted upgrade gives the old format. */
+/**
+ * Returns the format, or undefined if the block is damaged. An interrupted upgrade gives the old format. Its
+ * block mixes the bytes of several formats, because earlier versions may have been interrupted as well.
+ */
 function formatOf(block: Buffer): number | undefined {
   const isIntact = crc32(block.subarray(FORMAT_AT)) === block.readUInt32LE(CHECKSUM_AT);
   if (isIntact) return block.readUInt32LE(FORMAT_AT);
-  const after = withFormat(block, FORMAT);
+  const intact = [withFormat(block, FORMAT)];
   for (let format = FORMAT - 1; format > 0; format--) {
-    const before = withFormat(block, format);
-    if (block.every((byte, at) => byte === before[at] || byte === after[at])) return format;
+    intact.push(withFormat(block, format));
+    if (block.every((byte, at) => intact.some((other) => other[at] === byte))) return format;
   }
   return undefined;
 }

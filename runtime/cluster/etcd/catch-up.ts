@@ -2,12 +2,20 @@
  * Reads the current state of the log from etcd: the live processes, the base (where the log begins, after
  * the last trim), and the batches of entries in order. runtime/cluster/README.md describes the keys.
  */
-import { checkStoredFields } from '../../../common/unknown-format.ts';
+import { checkStoredFields, unknownFormat } from '../../../common/unknown-format.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { EtcdClient, RequestOptions } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type KEY_VALUE, RANGE_KEYS, TXN } from './etcd-messages.ts';
-import { BASE_FIELDS, type Base, type BatchKey, decodeMeta, fromValue } from './log-keys.ts';
+import {
+  BASE_FIELDS,
+  type Base,
+  type BaseJson,
+  type BatchKey,
+  decodeMeta,
+  FORMAT,
+  fromValue,
+} from './log-keys.ts';
 import type { Message } from './protobuf.ts';
 
 /** The number of keys per page. etcd loads the values even for a keys-only read, so pages are kept small. */
@@ -50,12 +58,14 @@ interface Contents {
 }
 
 /**
- * Decodes the base. Throws ERR_UNSUPPORTED if it has an unknown field. An upgrade to a later format can
- * therefore stop the processes that run this version, by adding a field.
+ * Decodes the base. Throws ERR_UNSUPPORTED if it has an unknown field or a later format. An upgrade to a
+ * later format therefore stops the processes that run this version.
  */
 export function baseOf({ value, createRevision, modRevision }: KeyValue): KnownBase {
-  const base = fromValue<Base>(value);
-  checkStoredFields('value in etcd', 'begin', base, BASE_FIELDS);
+  const stored = fromValue<BaseJson>(value);
+  checkStoredFields('value in etcd', 'begin', stored, BASE_FIELDS);
+  const { format = FORMAT, ...base } = stored;
+  if (format > FORMAT) throw unknownFormat('value in etcd', `type=begin, format=${format}`);
   return { ...base, createRevision, modRevision };
 }
 

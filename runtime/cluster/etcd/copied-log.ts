@@ -14,8 +14,8 @@ import type { ClusterShape } from '../cluster-log.ts';
 import type { EtcdClient, RequestOptions, Transaction } from './etcd-client.ts';
 import { EtcdFailure } from './etcd-failure.ts';
 import { type Comparison, Target } from './etcd-messages.ts';
-import { encodeMeta, FIRST_BASE, toValue } from './log-keys.ts';
-import { checkVersion, FORMAT, foreignPrefixError } from './prefix.ts';
+import { encodeBase, encodeMeta, FIRST_BASE, FORMAT } from './log-keys.ts';
+import { checkVersion, foreignPrefixError } from './prefix.ts';
 
 const COPY_WRITER_ID = 0;
 const EMPTY = new Uint8Array(0);
@@ -87,7 +87,7 @@ export class CopiedLog {
     const { meta, base, origin, copy } = this.#client.keys;
     const success = [
       { put: { key: meta, value: encodeMeta({ format: FORMAT, ...shape }) } },
-      { put: { key: base, value: toValue({ ...FIRST_BASE, position: first }) } },
+      { put: { key: base, value: encodeBase({ ...FIRST_BASE, position: first }) } },
       { put: { key: origin, value: this.#name } },
       { delete: { key: copy } },
     ];

@@ -15,8 +15,9 @@ import { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, leaseExpiredFailure } from './etcd-failure.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd-options.ts';
 import { Follower } from './follower.ts';
+import { FORMAT } from './log-keys.ts';
 import { Membership, reserveProcessNumber } from './membership.ts';
-import { checkVersion, FORMAT, openPrefix, readMeta, type ShapeCheck } from './prefix.ts';
+import { checkVersion, openPrefix, readMeta, type ShapeCheck } from './prefix.ts';
 import { SharedRead } from './shared-read.ts';
 import { Trimmer } from './trimmer.ts';
 

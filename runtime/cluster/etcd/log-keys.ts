@@ -3,6 +3,9 @@ import { limitOf, nominalBytes } from '../../../actors/log-memory.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape } from '../cluster-log.ts';
 
+/** The version of the keys and their values, as described in runtime/cluster/README.md. */
+export const FORMAT = 3;
+
 /** Where the log in etcd begins. Each trim advances the base. */
 export interface Base {
   /** The revision of the last trimmed batch, or 0 if nothing has been trimmed. */
@@ -15,7 +18,12 @@ export interface Base {
 
 export const FIRST_BASE: Base = { revision: 0, position: 0, batches: 0 };
 
-export const BASE_FIELDS: readonly string[] = Object.keys(FIRST_BASE);
+/** The stored form of Base. `format` stops the processes of earlier formats, and is absent before format 3. */
+export interface BaseJson extends Base {
+  readonly format?: number;
+}
+
+export const BASE_FIELDS: readonly string[] = [...Object.keys(FIRST_BASE), 'format'];
 
 export interface Meta extends ClusterShape {
   readonly format: number;
@@ -116,12 +124,16 @@ export class LogKeys {
   }
 }
 
-export function toValue(content: Base | MetaJson): Buffer {
+function toValue(content: BaseJson | MetaJson): Buffer {
   return Buffer.from(JSON.stringify(content));
 }
 
-export function fromValue<T extends Base | MetaJson>(value: Uint8Array): T {
+export function fromValue<T extends BaseJson | MetaJson>(value: Uint8Array): T {
   return JSON.parse(Buffer.from(value).toString()) as T;
+}
+
+export function encodeBase({ revision, position, batches }: Base): Buffer {
+  return toValue({ revision, position, batches, format: FORMAT });
 }
 
 export function encodeMeta(meta: Meta): Buffer {

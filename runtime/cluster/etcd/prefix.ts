@@ -7,15 +7,14 @@ import { STATUS, Target } from './etcd-messages.ts';
 import { upgradeFormat } from './format-upgrade.ts';
 import {
   decodeMeta,
+  encodeBase,
   encodeMeta,
   FIRST_BASE,
+  FORMAT,
   type LogKeys,
   type Meta,
-  toValue,
 } from './log-keys.ts';
 
-/** The version of the keys and their values, as described in runtime/cluster/README.md. */
-export const FORMAT = 2;
 /** The sizes that can never change once the log exists. */
 const FIXED_SIZES = ['entryBytesMax', 'backpointers', 'chains'] as const;
 /** The first version of etcd that can split a watch response into fragments. */
@@ -82,8 +81,9 @@ export async function openPrefix(
     const willChange = format < FORMAT || wanted.logBytes > shape.logBytes;
     check(wanted, willChange);
     if (!willChange) return shape;
-    const change = format < FORMAT ? upgradeFormat : raiseLimit;
-    await change(client, modRevision, { format: FORMAT, ...wanted });
+    const changed = { format: FORMAT, ...wanted };
+    if (format < FORMAT) await upgradeFormat(client, meta, changed);
+    else await raiseLimit(client, modRevision, changed);
   }
   throw foreignPrefixError(client.keys);
 }
@@ -106,7 +106,7 @@ async function createLog(client: EtcdClient, shape: ClusterShape): Promise<boole
     compare: [{ target: Target.CREATE, ...keys.all, createRevision: 0 }],
     success: [
       { put: { key: keys.meta, value: encodeMeta({ format: FORMAT, ...shape }) } },
-      { put: { key: keys.base, value: toValue(FIRST_BASE) } },
+      { put: { key: keys.base, value: encodeBase(FIRST_BASE) } },
     ],
   });
   return succeeded;

@@ -8,7 +8,7 @@ import type { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, Status } from './etcd-failure.ts';
 import { COMPACT } from './etcd-messages.ts';
 import type { BatchLocation, Follower } from './follower.ts';
-import { toValue } from './log-keys.ts';
+import { encodeBase } from './log-keys.ts';
 
 export class Trimmer {
   readonly #client: EtcdClient;
@@ -56,7 +56,7 @@ export class Trimmer {
    */
   async #advanceBase({ revision, end, number }: BatchLocation): Promise<boolean> {
     const { base: key } = this.#client.keys;
-    const value = toValue({ revision, position: end, batches: number });
+    const value = encodeBase({ revision, position: end, batches: number });
     const { modRevision } = this.#follower.base;
     const response = await this.#client.transact({
       compare: this.#follower.guards,

@@ -155,7 +155,7 @@ rejections('knows which etcd versions may serve stale reads', async () => {
 });
 
 test('rejects a prefix that holds other data, and writes nothing', async () => {
-  const contents = { 'other/key': 'x', 'odd/meta': 'hello', 'later/meta': '{"format":3}' };
+  const contents = { 'other/key': 'x', 'odd/meta': 'hello', 'later/meta': '{"format":4}' };
   for (const [key, value] of Object.entries(contents)) {
     await admin.put(key, value);
     const [prefix] = key.split('/');

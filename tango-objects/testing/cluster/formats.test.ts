@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { encodeEntries } from '../../../runtime/cluster/entry-batch.ts';
-import { FORMAT } from '../../../runtime/cluster/etcd/prefix.ts';
+import { FIRST_BASE, FORMAT } from '../../../runtime/cluster/etcd/log-keys.ts';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { openIn } from '../../../runtime/cluster/testing/etcd-logs.ts';
@@ -59,8 +59,8 @@ async function contentsOf(prefix: string): Promise<string[]> {
   return Promise.all(keys.map(async (key) => `${key} ${await admin.value(key)}`));
 }
 
-/** Creates a format 1 log with one trim followed by one change. Resolves to its tail. */
-async function makeFormat1(prefix: string): Promise<number> {
+/** Creates a log of an earlier format with one trim followed by one change. Resolves to its tail. */
+async function makeEarlier(prefix: string, format: number): Promise<number> {
   const tango = await openAt(prefix);
   const map = await tango.map('map');
   await map.set('before', 1);
@@ -72,35 +72,48 @@ async function makeFormat1(prefix: string): Promise<number> {
     return (await admin.keys(`${prefix}/log/live/`)).length === 0;
   });
   const meta = JSON.parse(await admin.value(`${prefix}/meta`));
-  await admin.put(`${prefix}/meta`, JSON.stringify({ ...meta, format: 1 }));
-  await admin.put(`${prefix}/log/base`, await admin.value(`${prefix}/log/begin`));
+  await admin.put(`${prefix}/meta`, JSON.stringify({ ...meta, format }));
+  const base = { ...JSON.parse(await admin.value(`${prefix}/log/begin`)), format: undefined };
   await admin.delete(`${prefix}/log/begin`);
+  await admin.put(`${prefix}/log/${format === 1 ? 'base' : 'begin'}`, JSON.stringify(base));
   return tail;
 }
 
-test('upgrades a format 1 log without loss once no older process is alive', async () => {
-  const tail = await makeFormat1('old');
-  await admin.put('old/log/live/7', '');
-  const before = await contentsOf('old');
-  assert.match(await errorOf(openAt('old')), /^ERR_UNSUPPORTED: .* Stop all such processes/);
-  assert.equal(await contentsOf('old'), before);
-  await admin.delete('old/log/live/7');
+/** Checks the keys that stop a process of an earlier format which is still running. */
+async function checkExcludesEarlier(prefix: string): Promise<void> {
+  const keys = await admin.keys(`${prefix}/`);
+  assert.not.ok(keys.includes(`${prefix}/log/base`), 'processes of format 1 end without this key');
+  const base = JSON.parse(await admin.value(`${prefix}/log/begin`));
+  assert.is(base.format, FORMAT, 'processes of format 2 end because of this field');
+}
 
-  const free = await contentsOf('old');
-  assert.is(await codeOf(() => withoutMemory(() => openAt('old'))), 'ERR_OUT_OF_MEMORY');
-  assert.is(await codeOf(() => openAt('old', { backpointers: 8 })), 'ERR_INVALID_ARGUMENT');
-  assert.equal(await contentsOf('old'), free);
+for (let format = 1; format < FORMAT; format++) {
+  test(`upgrades a format ${format} log without loss once no older process is alive`, async () => {
+    const old = `old-${format}`;
+    const tail = await makeEarlier(old, format);
+    await admin.put(`${old}/log/live/7`, '');
+    const before = await contentsOf(old);
+    const refusal = new RegExp(`^ERR_UNSUPPORTED: .* Stop all such processes.* format=${format}$`);
+    assert.match(await errorOf(openAt(old)), refusal);
+    assert.equal(await contentsOf(old), before);
+    await admin.delete(`${old}/log/live/7`);
 
-  const [one, other] = await Promise.all([openAt('old'), openAt('old')]);
-  assert.is(JSON.parse(await admin.value('old/meta')).format, FORMAT);
-  const keys = await admin.keys('old/');
-  assert.not.ok(keys.includes('old/log/base'), 'processes of format 1 end without this key');
-  assert.is(await one.sync(), tail);
-  await (await one.map('map')).set('upgraded', 3);
-  await one.forget(await one.checkpoint());
-  await other.sync();
-  assert.equal(Object.fromEntries(await other.map('map')), { before: 1, after: 2, upgraded: 3 });
-});
+    const free = await contentsOf(old);
+    assert.is(await codeOf(() => withoutMemory(() => openAt(old))), 'ERR_OUT_OF_MEMORY');
+    assert.is(await codeOf(() => openAt(old, { backpointers: 8 })), 'ERR_INVALID_ARGUMENT');
+    assert.equal(await contentsOf(old), free);
+
+    const [one, other] = await Promise.all([openAt(old), openAt(old)]);
+    assert.is(JSON.parse(await admin.value(`${old}/meta`)).format, FORMAT);
+    await checkExcludesEarlier(old);
+    assert.is(await one.sync(), tail);
+    await (await one.map('map')).set('upgraded', 3);
+    await one.forget(await one.checkpoint());
+    await other.sync();
+    assert.equal(Object.fromEntries(await other.map('map')), { before: 1, after: 2, upgraded: 3 });
+    await checkExcludesEarlier(old);
+  });
+}
 
 test('a rejected open creates no log, and an abort after the creation has no effect', async () => {
   assert.is(await codeOf(() => withoutMemory(() => openAt('new'))), 'ERR_OUT_OF_MEMORY');
@@ -140,8 +153,10 @@ async function appendEntry(prefix: string, kind: number, payload: Uint8Array): P
 const LATER: Readonly<Record<string, (prefix: string) => Promise<void>>> = {
   'kind of entry': (prefix) => appendEntry(prefix, 3, new Uint8Array(4)),
   'system entry': (prefix) => appendEntry(prefix, 2, new Uint8Array(4)),
-  'value in etcd.*type=begin': (prefix) =>
-    admin.put(`${prefix}/log/begin`, '{"revision":0,"position":0,"batches":0,"format":3}'),
+  'value in etcd.*type=begin, format': (prefix) =>
+    admin.put(`${prefix}/log/begin`, JSON.stringify({ ...FIRST_BASE, format: FORMAT + 1 })),
+  'value in etcd.*type=begin, field': (prefix) =>
+    admin.put(`${prefix}/log/begin`, JSON.stringify({ ...FIRST_BASE, shard: 1 })),
   'value in etcd.*type=live': (prefix) =>
     admin.put(`${prefix}/log/live/9`, '{"upTo":1,"living":[],"paused":true}'),
 };
