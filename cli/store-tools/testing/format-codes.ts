@@ -131,7 +131,11 @@ state tags: 0 1 2 3 4 8 10
 version update tag and length: 0 5
 `;
 
+const FORMAT_3 = `
+etcd begin fields: revision position batches format
+`;
+
 /** The rows of each format, starting with format 1. */
-export const FORMAT_CODES: readonly (readonly string[])[] = [FORMAT_1, FORMAT_2].map((rows) =>
-  rows.trim().split('\n'),
+export const FORMAT_CODES: readonly (readonly string[])[] = [FORMAT_1, FORMAT_2, FORMAT_3].map(
+  (rows) => rows.trim().split('\n'),
 );
