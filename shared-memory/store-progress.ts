@@ -14,6 +14,7 @@ import { LONG_BYTES, loadLong, raiseLong, storeLong, WORD_BYTES } from './words.
 const [CURSOR, DURABLE_BATCH, TRIM_MARK, RETAINED_FROM, DIRECTORY_END, DISK_FREE_TOTAL] = [
   0, 8, 9, 10, 11, 12,
 ];
+const [FAILED_SYNCS, HAS_SYNC_FAILED] = [13, 14];
 const LONGS = 16;
 
 export function allocateStoreProgress(): SharedArrayBuffer {
@@ -48,6 +49,24 @@ export class StoreProgress {
 
   raiseDurableBatch(number: number): void {
     raiseLong(this.#longs, DURABLE_BATCH, number);
+  }
+
+  /** Returns the number that the store's mark of failed syncs had when this process joined. */
+  failedSyncs(): number {
+    return loadLong(this.#longs, FAILED_SYNCS);
+  }
+
+  setFailedSyncs(count: number): void {
+    storeLong(this.#longs, FAILED_SYNCS, count);
+  }
+
+  /** Returns whether a sync has failed in this process. No later sync makes anything durable. */
+  hasSyncFailed(): boolean {
+    return loadLong(this.#longs, HAS_SYNC_FAILED) !== 0;
+  }
+
+  setSyncFailed(): void {
+    storeLong(this.#longs, HAS_SYNC_FAILED, 1);
   }
 
   /**

@@ -94,8 +94,10 @@ class SharedDiskBackend extends MemoryBackend {
 
   override async close(): Promise<void> {
     const { sequencer } = this.memory;
-    const reason = sequencer.rejectReason();
+    let reason = sequencer.rejectReason();
     const failure = await this.#store.close(this.memory);
+    const { StoreReplaced } = await import('../journal/journal-writer.ts');
+    if (failure instanceof StoreReplaced) reason = STORE_REPLACED;
     await this.#migrationLock?.release();
     if (this.#log === undefined || !this.#acknowledgesEarly) return;
     if (sequencer.durableMark() >= sequencer.tail() && reason !== STORE_REPLACED) return;

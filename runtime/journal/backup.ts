@@ -7,6 +7,7 @@ import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
 import { countTrimmed } from '../log/trimmed-count.ts';
+import { Mark, writeMark } from './header-marks.ts';
 import type { JournalFolder } from './journal-folder.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
@@ -116,6 +117,10 @@ function* copy(
       yield* pause(0);
     } while (writer.mark < end);
     if (batches.trimmedPositions !== trimmedBefore) return undefined;
+    client.outsideFlight(() => {
+      writeMark(file, Mark.DURABLE, writer.end.number);
+      file.sync();
+    });
     // Wait until the source is durable, so that the backup has no entries that a crash could remove from the
     // source. If the source's disk is full or has failed, do not wait.
     yield* untilDurableOrRejected(client, end);

@@ -10,6 +10,11 @@
  *   a write is in progress, or was cut short   the store ends at the cursor's last batch
  *   its segment has been moved or reused       it starts again at the oldest position that it can still read
  *   the next batch is damaged                  ERR_CORRUPT
+ *   another batch has replaced its last one    ERR_CORRUPT
+ *   its last batch is gone, and none is later  StoreReplaced
+ *
+ * An end mark can be out of date: it stays if recovery begins a new segment, and a power loss can undo its
+ * erasure. So the cursor ignores an end mark once it has listed a later segment.
  */
 
 import {
@@ -19,8 +24,10 @@ import {
   type FoundBatch,
   follows,
 } from './batch.ts';
+import { HeaderMarks, Mark } from './header-marks.ts';
 import type { ReadableFile } from './journal-folder.ts';
 import { damagedError } from './journal-reader.ts';
+import { StoreReplaced } from './journal-writer.ts';
 import type { FileShape } from './segment-index.ts';
 import { SegmentList, type StartedSegment, withoutOriginals } from './segment-list.ts';
 import { segmentOffset } from './segments.ts';
@@ -67,7 +74,7 @@ export interface BatchVisitor {
 export const NO_VISITOR: BatchVisitor = { tail: () => 0, visit: () => true, skipTo: () => true };
 
 /** What the cursor has learned from listing the segments. */
-type SeekResult = 'at end' | 'moved' | 'blocked' | 'unclear';
+type SeekResult = 'at end' | 'moved' | 'blocked' | 'unclear' | 'gone';
 
 export class BatchCursor {
   /** The last batch that the cursor has passed, and its file offset. Read-only outside this class. */
@@ -88,11 +95,15 @@ export class BatchCursor {
   #reader!: BatchReader;
   /** The number of the last batch after which the rest of its segment was searched for signs of damage. */
   #searchedAfter = -1;
+  /** The furthest batch that the cursor had passed before it went back to the start of a segment. */
+  #reached = NO_BATCH;
+  readonly #marks: HeaderMarks;
 
   constructor(file: ReadableFile, shape: FileShape) {
     this.#file = file;
     this.#shape = shape;
     this.segments = new SegmentList(file, shape);
+    this.#marks = new HeaderMarks(file, shape.id);
     this.#allocate(READ_BYTES);
   }
 
@@ -117,9 +128,11 @@ export class BatchCursor {
 
   /**
    * Passes the new batches to `visitor`. Returns true if the visitor has received every batch that was
-   * complete when the call began. Otherwise call it again. Throws ERR_CORRUPT and system errors.
+   * complete when the call began. Otherwise call it again. Throws ERR_CORRUPT, StoreReplaced and system
+   * errors.
    */
   advance(visitor: BatchVisitor): boolean {
+    if (this.last === NO_BATCH) this.segments.read();
     let [length, total, failures] = [FIRST_READ_BYTES, 0, 0];
     while (total < ADVANCE_BYTES_MAX) {
       const { endOffset: start, bytesLeft } = this;
@@ -129,11 +142,13 @@ export class BatchCursor {
       let needed = BATCH_HEADER_BYTES;
       while (at + END_MARK_BYTES <= count) {
         this.reservedMs = reader.endMarkAt(at, this.last.checksum);
-        if (this.reservedMs !== undefined) return true;
+        if (this.reservedMs !== undefined && this.last.number >= this.segments.newest) return true;
         const batch = at + BATCH_HEADER_BYTES <= count && reader.headerAt(at, bytesLeft - at);
         if (!batch || !follows(batch, this.last)) break;
         needed = batch.bytes;
         if (at + batch.bytes > count || !reader.hasValidRecords(at, batch)) break;
+        if (batch.number === this.#reached.number && batch.checksum !== this.#reached.checksum)
+          throw damagedError(STORE_NAME, start + at);
         if (!visitor.visit(batch, reader, at)) return false;
         this.last = batch;
         this.offset = start + at;
@@ -145,11 +160,27 @@ export class BatchCursor {
         const result = this.#seek(visitor, failures > 0);
         if (result === 'at end' || result === 'blocked') return result === 'at end';
         if (result === 'moved') total += FIRST_READ_BYTES;
-        else if (++failures === READS_MAX) throw damagedError(STORE_NAME, start);
+        else if (++failures === READS_MAX)
+          throw result === 'gone' ? new StoreReplaced() : damagedError(STORE_NAME, start);
       }
       length = Math.max(READ_BYTES, needed + END_MARK_BYTES);
     }
     return false;
+  }
+
+  /**
+   * Throws ERR_CORRUPT if anything in the file proves that a batch follows the last one, whether or not there
+   * is an end mark. Call it with the write lock, AFTER advance() has returned true.
+   */
+  checkEnd(): void {
+    this.#searchedAfter = -1;
+    if (this.#isNextDamaged() || this.#marks.get(Mark.MISSING) > this.last.number)
+      throw damagedError(STORE_NAME, this.endOffset);
+  }
+
+  /** Returns whether the header of the last batch is still where the cursor has passed it. */
+  isInPlace(): boolean {
+    return this.#headerAt(this.offset, this.#displacement)?.checksum === this.last.checksum;
   }
 
   /** Moves past a batch that this thread has just written at `offset`. */
@@ -199,8 +230,11 @@ export class BatchCursor {
     }
     // Check AFTER the other reads. A segment is overwritten from its start, so if the last batch's header is
     // still in place, those reads saw the original bytes behind it.
-    const isInPlace = this.#headerAt(this.offset, this.#displacement)?.checksum === last.checksum;
-    if (isInPlace && !segments.some(({ number }) => number > last.number)) {
+    const found = this.#headerAt(this.offset, this.#displacement);
+    const isInPlace = found?.checksum === last.checksum;
+    if (!segments.some(({ number }) => number > last.number)) {
+      // The newest segment is never moved or reused.
+      if (!isInPlace) return found?.number === last.number ? 'unclear' : 'gone';
       this.reservedMs = undefined;
       return this.#isNextDamaged() ? 'unclear' : 'at end';
     }
@@ -220,15 +254,17 @@ export class BatchCursor {
       if (start === undefined) return 'unclear';
       if (!visitor.skipTo(trimMark)) return 'blocked';
     }
+    if (last.bytes > 0 && last.number > this.#reached.number) this.#reached = last;
     this.enter(start);
     return 'moved';
   }
 
   /**
-   * Returns true if a header in the rest of the segment proves that the next batch has been durable. That
-   * batch is then damaged, rather than unfinished.
+   * Returns true if the durable mark, or a header in the rest of the segment, proves that the next batch has
+   * been durable. That batch is then damaged, rather than unfinished.
    */
   #isNextDamaged(): boolean {
+    if (this.#marks.load().get(Mark.DURABLE) > this.last.number) return true;
     if (this.#searchedAfter === this.last.number) return false;
     const rest = new Uint8Array(this.bytesLeft);
     this.#file.read(rest, this.endOffset);

@@ -28,6 +28,7 @@ import { BatchWriter } from './batch-writer.ts';
 import type { FileIdentity } from './disk-folder.ts';
 import { readFromStore } from './file-reader.ts';
 import { firstWindow } from './grant-windows.ts';
+import { HeaderMarks, Mark, writeMark } from './header-marks.ts';
 import type { JournalFile } from './journal-folder.ts';
 import { type JournalContents, JournalReader, syncRecovered } from './journal-reader.ts';
 import { JournalWriter } from './journal-writer.ts';
@@ -290,6 +291,10 @@ export function beginAppends(
   // Upgrade AFTER the opening batch, so that a store whose disk is too full for that batch keeps its format.
   // Every version can read the batch. Upgrade BEFORE any append.
   upgradeFormat(file);
+  // The process that has missed a batch no longer has the store open.
+  if (new HeaderMarks(file, shape.id).load().get(Mark.MISSING) > 0)
+    writeMark(file, Mark.MISSING, 0);
+  memory.storeProgress?.raiseDurableBatch(contents.end.number + 1);
   memory.journalStats[JournalStat.FILE_BYTES] = file.size();
   memory.sequencer.raiseGrantLimit(memory.sequencer.tail() + first);
 }

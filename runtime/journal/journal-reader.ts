@@ -3,8 +3,8 @@
  * with the first untrimmed position to the end.
  *
  * A power loss can tear only unsynced batches. The first torn batch is discarded, with all that follow it.
- * If a later header proves that an invalid batch had been durable, the batch was damaged afterwards. That is
- * ERR_CORRUPT.
+ * If the durable mark in the file's header (header-marks.ts), or the header of a later batch, proves that an
+ * invalid batch had been durable, the batch was damaged afterwards. That is ERR_CORRUPT.
  *
  * The reader searches for such headers at every 8-byte offset, including inside entries. An entry may
  * contain copies of the store's own batches, but never of a later batch, and never at the matching offset.
@@ -22,6 +22,7 @@ import {
   follows,
   type RecordVisitor,
 } from './batch.ts';
+import { HeaderMarks, Mark } from './header-marks.ts';
 import { type JournalFile, writeFully } from './journal-folder.ts';
 import { EMPTY, type JournalEnd } from './journal-writer.ts';
 import {
@@ -94,6 +95,8 @@ export class JournalReader {
    * it verifies only the last segment and the first batch of every other segment.
    */
   scan(visitor?: JournalVisitor): JournalContents {
+    // Read the mark BEFORE the batches, because another process may be writing the store.
+    const durable = new HeaderMarks(this.#file, this.#shape.id).load().get(Mark.DURABLE);
     const count = segmentsIn(this.#file, this.#shape.segmentBytes);
     if (count < SEGMENTS_MIN) throw this.#damaged(this.#file.size());
     const all = new SegmentList(this.#file, this.#shape).read(count);
@@ -103,9 +106,12 @@ export class JournalReader {
     // The newest segment is never moved, so a moved one here means that a later segment is lost.
     if (newest !== undefined && newest.displacement > 0) throw this.#damagedAfter(last);
     if (last !== undefined && last.batch.segments > count) throw this.#damaged(this.#file.size());
+    if ((last?.batch.number ?? 0) < durable) throw this.#damagedAfter(last);
     const cutBytes = this.#cutAfter(last, count, all);
     const trimMark = last?.batch.trimMark ?? 0;
     const segments = segmentsFrom(begun, trimMark);
+    const isClosed = last?.batch.window === 0 && last.batch.number === durable;
+    if (!isClosed) this.#checkReused(last, all, segments);
     if (visitor !== undefined && segments.length > 0 && segments[0].first > trimMark) {
       throw this.#damaged(this.#fileOffsetOf(segments[0], 0));
     }
@@ -163,6 +169,27 @@ export class JournalReader {
       cut ||= this.#tornAt(0, last);
     }
     return cut;
+  }
+
+  /**
+   * Throws ERR_CORRUPT if a free segment has been reused for durable batches, and has lost the write of its
+   * first block. A writer chooses the lowest free index, and segments become free in order, so only a few of
+   * them can have been next.
+   */
+  #checkReused(
+    last: LastBatch | undefined,
+    all: readonly StartedSegment[],
+    used: readonly StartedSegment[],
+  ): void {
+    const originals = all.filter(({ number }, i) => number === all[i - 1]?.number);
+    const trimmed = withoutOriginals(all).filter(({ number }) => number < used[0].number);
+    let lowest = Number.POSITIVE_INFINITY;
+    for (const { index } of [...originals, ...trimmed]) {
+      if (index > lowest) continue;
+      lowest = index;
+      this.#load(index, this.#bytes.length);
+      this.#tornAt(0, last);
+    }
   }
 
   /** Returns the size of a torn batch at `from`, or 0. Throws ERR_CORRUPT if a later header follows. */

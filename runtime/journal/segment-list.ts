@@ -13,6 +13,8 @@ export interface StartedSegment extends Segment {
 }
 
 export class SegmentList {
+  /** The highest batch number that read() has returned so far. Read-only outside this class. */
+  newest = 0;
   readonly #file: ReadableFile;
   readonly #segmentBytes: number;
   readonly #loader: BatchLoader;
@@ -34,6 +36,7 @@ export class SegmentList {
       const batch = this.#firstBatchOf(index);
       if (batch === undefined) continue;
       const { first, number } = batch;
+      this.newest = Math.max(this.newest, number);
       started.push({ index, first, number, batch, displacement: this.#loader.displacement });
     }
     return started.sort((a, b) => a.number - b.number || a.index - b.index);

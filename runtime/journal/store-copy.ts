@@ -13,6 +13,7 @@ import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { BatchCursor, type BatchVisitor } from './batch-cursor.ts';
 import { type JournalFile, writeFully } from './journal-folder.ts';
 import { damagedError, type JournalContents, JournalReader } from './journal-reader.ts';
+import { StoreReplaced } from './journal-writer.ts';
 import { segmentsFrom, withoutOriginals } from './segment-list.ts';
 import { segmentOffset, segmentsIn } from './segments.ts';
 import { STORE_NAME, type StoreFile } from './store-file.ts';
@@ -94,7 +95,11 @@ function copyBatches(cursor: BatchCursor, { end }: JournalContents, rewriter: St
       return false;
     },
   };
-  while (copied.number < end.number && !cursor.advance(visitor));
+  try {
+    while (copied.number < end.number && !cursor.advance(visitor));
+  } catch (error) {
+    throw error instanceof StoreReplaced ? missing() : error;
+  }
   if (copied.checksum !== end.checksum) throw missing();
 }
 

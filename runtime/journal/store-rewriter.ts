@@ -1,6 +1,7 @@
 /** Copies a store into a new file, when a log is reopened with larger sizes, and for copyStore(). */
 import type { Absent } from './batch.ts';
 import { BatchWriter } from './batch-writer.ts';
+import { Mark, writeMark } from './header-marks.ts';
 import type { JournalContents, JournalVisitor } from './journal-reader.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { FIRST_BATCH_BYTES } from './log-batches.ts';
@@ -44,9 +45,11 @@ export class StoreRewriter implements JournalVisitor {
     this.#add(position, () => this.#batch.addTrimmed(writer.mark - position));
   }
 
-  /** Writes the final batch. Call it AFTER the last record. */
+  /** Writes the final batch, and the durable mark without a sync. Call it AFTER the last record. */
   end({ end, threads, window }: JournalContents): void {
-    this.#write(this.#writerAt(end.mark), { threads, window });
+    const writer = this.#writerAt(end.mark);
+    this.#write(writer, { threads, window });
+    writeMark(this.#to.file, Mark.DURABLE, writer.end.number);
   }
 
   #add(position: number, add: () => boolean): void {

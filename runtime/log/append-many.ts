@@ -245,6 +245,7 @@ function hasPosition(error: unknown): boolean {
 function unknownOutcomeError(cause: unknown, position: Position): unknown {
   if (hasPosition(cause) || (cause !== undefined && !(cause instanceof TangoError))) return cause;
   const text = `a payload failed, but later payloads may be in the log: position=${position}`;
-  const code = cause?.code === 'ERR_ACTOR_EXITED' ? cause.code : 'ERR_TIMEOUT';
+  const isLasting = cause?.code === 'ERR_ACTOR_EXITED' || cause?.code === 'ERR_DISK_FAILED';
+  const code = isLasting ? cause.code : 'ERR_TIMEOUT';
   return new TangoError(code, text, { position, cause });
 }

@@ -27,6 +27,7 @@ import {
   type RecordVisitor,
 } from '../journal/batch.ts';
 import type { BatchCursor, BatchVisitor } from '../journal/batch-cursor.ts';
+import { StoreReplaced } from '../journal/journal-writer.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { DIRECTORY_ID } from '../objects/base/checkpoint-index.ts';
@@ -65,18 +66,21 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
   /**
    * Applies the batches that are new in the file. Returns true if this process now has every entry that was
    * in the file when the call began. Returns false instead of waiting for the sequencer, but may sync the
-   * file before it applies a trim. Throws ERR_CORRUPT, ERR_UNSUPPORTED and system errors.
+   * file before it applies a trim. Throws ERR_CORRUPT, ERR_UNSUPPORTED, StoreReplaced and system errors.
    */
   tryFollow(): boolean {
     const cursor = this.#cursor;
     const { sequencer } = this.#client.memory;
+    let tail = 0;
     if (cursor.last.number === 0 || !sequencer.isTail(cursor.mark)) {
-      const tail = sequencer.tail();
+      tail = sequencer.tail();
       if (cursor.last.number === 0 || tail - cursor.mark >= JUMP_POSITIONS_MIN)
         cursor.tryJump(this.#progress.cursor(), tail);
     }
     const { number } = cursor.last;
     const isAtEnd = cursor.advance(this);
+    // Every position below the tail was in the file BEFORE the cursor began to read.
+    if (isAtEnd && cursor.mark < tail) throw new StoreReplaced();
     if (cursor.last.number !== number) this.publish();
     return isAtEnd;
   }

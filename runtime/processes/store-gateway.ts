@@ -24,7 +24,7 @@ import { dropFromUnits } from '../log/chain.ts';
 import { Deadline, RepairBackoff, timeoutError } from '../log/deadline.ts';
 import type { Completion } from '../log/deferred.ts';
 import { diskError } from '../log/disk-error.ts';
-import { type InlineSync, untilTrimsDurable } from '../log/durable-results.ts';
+import { type InlineSync, untilTrimsDurable, wakeJournal } from '../log/durable-results.ts';
 import {
   type AppendRequest,
   type GatewayCalls,
@@ -47,6 +47,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
   readonly writer: StoreWriter;
   isClosed = false;
   waitingReads = 0;
+  kick = (): void => {};
   readonly #client: LogClient;
   readonly #access: StoreAccess;
   readonly #follower: StoreFollower;
@@ -56,6 +57,10 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
   readonly #streamHeaders: Int32Array;
   #hasJoined = false;
   #isSyncing = false;
+  /** Set if the file has lost batches. Reads then continue with the entries that this process has. */
+  #isOverwritten = false;
+  /** The last batch that markDurable() has found in the file's durable mark. */
+  #marked = 0;
 
   constructor(client: LogClient, access: StoreAccess) {
     const { memory } = client;
@@ -71,7 +76,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
       isCurrentFile,
       now: () => client.context.now(),
     });
-    this.#follower = new StoreFollower(client, cursor, () => store.file.sync());
+    this.#follower = new StoreFollower(client, cursor, () => this.writer.health.sync());
     this.#turns = new WriteTurns(client, access, this);
     this.#watcher = new StoreWatcher(access, memory.views, () => this.trySync());
     this.#queue = new AppendQueue(client, this.#turns, (entry) => this.#append(entry, undefined));
@@ -84,11 +89,14 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
   }
 
   trySync(): boolean {
-    if (this.isClosed || !this.hasJoined) return true;
+    if (this.isClosed || !this.hasJoined || this.#isOverwritten) return true;
     try {
       return this.#follower.tryFollow();
     } catch (error) {
-      throw this.failure(error, 'the store cannot be read');
+      const failure = this.failure(error, 'the store cannot be read');
+      this.#isOverwritten = error instanceof StoreReplaced;
+      if (this.#isOverwritten) return true;
+      throw failure;
     }
   }
 
@@ -221,15 +229,30 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
 
   syncInBackground(): void {
     if (this.#isSyncing || !this.#needsSync()) return;
-    const { context } = this.#client;
-    const [last, startedMs] = [this.cursor.last, context.now()];
     this.#isSyncing = true;
-    this.#access
-      .syncAsync()
-      .then(() => this.isClosed || this.writer.synced(last, context.now() - startedMs))
-      .catch((error) => this.isClosed || this.failure(error, 'the latest changes may be lost'))
-      .finally(() => {
-        this.#isSyncing = false;
+    const ended = (): void => {
+      this.#isSyncing = false;
+    };
+    // Ask the keeper. An async sync on this thread's descriptor could hide a failure from a blocking sync.
+    this.#client.run(wakeJournal(this.#client), { done: ended, failed: ended });
+    this.kick();
+  }
+
+  /**
+   * Records in the file's header which batches are durable, so that their loss is recognized as damage. Does
+   * nothing if the write lock is taken. Only the keeper calls it. Throws system errors and StoreReplaced.
+   */
+  markDurable(): void {
+    const { storeProgress, sequencer } = this.#client.memory;
+    const { health } = this.writer;
+    const number = Math.min(storeProgress?.durableBatch() ?? 0, this.cursor.last.number);
+    if (number <= this.#marked || sequencer.rejectReason() !== 0) return;
+    if (!health.isUnmarked(number)) this.#marked = number;
+    else
+      this.tryWithLock(() => {
+        if (!this.cursor.isInPlace()) throw new StoreReplaced();
+        health.markDurable(number, this.cursor.last.number);
+        this.#marked = number;
       });
   }
 
@@ -250,6 +273,8 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
     if (!isReplaced && (error as NodeJS.ErrnoException).syscall === undefined) throw error;
     if (isFull(error as Error) && !isFailedSync(error)) return diskError(DISK_FULL, state);
     const { sequencer, views } = this.#client.memory;
+    const { last, mark } = this.cursor;
+    this.writer.health.report(error, last.number + (mark < sequencer.tail() && isReplaced ? 1 : 0));
     const reason = isReplaced ? STORE_REPLACED : DISK_FAILED;
     if (sequencer.rejectReason() !== JOURNAL_ENDED) sequencer.setRejectReason(reason);
     views.wakeWaiters();
@@ -274,11 +299,17 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
 
   /** Calls `write`, and converts its errors. */
   #write(write: () => void): void {
+    this.#checkFollowed();
     try {
       write();
     } catch (error) {
       throw this.failure(error, 'nothing was changed');
     }
+  }
+
+  /** Throws if trySync() has given up on the file. Call it with the write lock, BEFORE writing. */
+  #checkFollowed(): void {
+    if (this.#isOverwritten) throw diskError(STORE_REPLACED, 'nothing was changed');
   }
 
   /**
@@ -291,6 +322,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
     const { writer, cursor } = this;
     const follower = this.#follower;
     const position = cursor.mark;
+    this.#checkFollowed();
     // Take the sequencer's lock BEFORE the write, so that nothing can prevent applying the entry afterwards.
     if (!follower.tryLock()) return DECLINED;
     let isIntact = true;

@@ -18,12 +18,7 @@ import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
-import {
-  BATCH_HEADER_BYTES,
-  END_MARK_BYTES,
-  type FoundBatch,
-  UNSYNCED_MAX,
-} from '../journal/batch.ts';
+import { BATCH_HEADER_BYTES, END_MARK_BYTES, UNSYNCED_MAX } from '../journal/batch.ts';
 import { type BatchCursor, NO_VISITOR } from '../journal/batch-cursor.ts';
 import { BatchWriter, endMarkOf } from '../journal/batch-writer.ts';
 import type { FileCheck } from '../journal/disk-folder.ts';
@@ -34,6 +29,7 @@ import { segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
 import { segmentOffset, segmentsIn } from '../journal/segments.ts';
 import { shrinkStep } from '../journal/shrinking.ts';
 import type { StoreFile } from '../journal/store-file.ts';
+import { StoreHealth } from './store-health.ts';
 
 /**
  * The grant window of a shared store. It counts batches as well as positions, because a batch has at most one
@@ -42,6 +38,8 @@ import type { StoreFile } from '../journal/store-file.ts';
 export const WINDOW = 8000;
 /** Recovery turns the window into junk in memory, so it is also limited to this share of the slots. */
 const WINDOW_SLOTS_SHARE = 1 / 8;
+/** How long a joining process waits for the other processes to restore a missing end mark. */
+const END_MARK_MS_MAX = 500;
 const NO_END_MARK = new Uint8Array(END_MARK_BYTES);
 
 /** Header fields to change. An omitted field gets its default, usually the last batch's value. */
@@ -58,11 +56,14 @@ export interface WriterParts {
 export class StoreWriter {
   /** The next batch. Call begin(), add at most one record, and then call write(). */
   readonly batch: BatchWriter;
+  readonly health: StoreHealth;
   readonly #parts: WriterParts;
   readonly #progress: StoreProgress;
   readonly #window: number;
   /** A writer for the current segment. It does not know which other segments are free by now. */
   #inSegment: JournalWriter | undefined;
+  /** When mayJoin() first found no end mark. */
+  #unmarkedSinceMs: number | undefined;
 
   constructor(parts: WriterParts) {
     const { storeProgress, sizes } = parts.memory;
@@ -70,6 +71,7 @@ export class StoreWriter {
     assert(WINDOW <= UNSYNCED_MAX, 'a header can count all unsynced batches of the window');
     this.#parts = parts;
     this.#progress = storeProgress;
+    this.health = new StoreHealth(parts.store, storeProgress);
     this.#window = Math.min(WINDOW, WINDOW_SLOTS_SHARE * parts.memory.unit(0).slots.count);
     this.batch = new BatchWriter(BATCH_HEADER_BYTES + footprintMax(sizes));
   }
@@ -86,6 +88,33 @@ export class StoreWriter {
     const writer = this.#writerInSegment();
     if (writer.fits(this.batch)) this.#write(writer, changes, false);
     else this.#write(this.#syncedWriter(), changes, true);
+  }
+
+  /**
+   * Returns whether a joining process may write after the cursor's last batch. Throws ERR_CORRUPT if a later
+   * batch is damaged. Without an end mark, a writer has died or the newest batch is damaged, and only the
+   * running processes know which. They soon restore the end mark, or mark the next batch in the header.
+   */
+  mayJoin(): boolean {
+    const { cursor, now } = this.#parts;
+    // The first process has just recovered the store.
+    if (!this.isSynced) {
+      cursor.checkEnd();
+      const isUnmarked = cursor.reservedMs === undefined && cursor.bytesLeft > 0;
+      if (isUnmarked && now() < (this.#unmarkedSinceMs ??= now()) + END_MARK_MS_MAX) return false;
+    }
+    this.health.join();
+    return true;
+  }
+
+  /** Records a clean close, and that the whole store is durable. Call sync() afterwards. */
+  writeClosed(): void {
+    const { cursor, memory } = this.#parts;
+    if (cursor.mark < memory.sequencer.tail()) throw new StoreReplaced();
+    this.sync();
+    this.writeEmpty({ window: 0, hasNoTrims: cursor.last.hasNoTrims === true });
+    this.sync();
+    this.health.markDurable(cursor.last.number);
   }
 
   /** Writes a batch without records. */
@@ -112,16 +141,12 @@ export class StoreWriter {
 
   /** Makes every batch that the cursor has passed durable. Throws system errors and StoreReplaced. */
   sync(): void {
-    const { store, cursor, now } = this.#parts;
-    const startedMs = now();
-    store.file.sync();
-    this.synced(cursor.last, now() - startedMs);
-  }
-
-  /** Publishes that a sync, which began AFTER `last` was read and took `ms`, has succeeded. */
-  synced(last: FoundBatch, ms: number): void {
-    const { store, memory, isCurrentFile } = this.#parts;
+    const { store, cursor, memory, isCurrentFile, now } = this.#parts;
     const { sequencer, journalStats, views } = memory;
+    const { last } = cursor;
+    const startedMs = now();
+    this.health.sync();
+    const ms = now() - startedMs;
     // Check BEFORE anything is acknowledged.
     if (!isCurrentFile(store.file)) throw new StoreReplaced();
     journalStats[JournalStat.SYNCS]++;
@@ -209,6 +234,8 @@ export class StoreWriter {
     const { store, cursor, memory } = this.#parts;
     const { last } = cursor;
     let unsynced = this.#unsynced();
+    // An end mark can outlast its batch. Check once per sync, which costs far more.
+    if (unsynced === 0 && !cursor.isInPlace()) throw new StoreReplaced();
     if (unsynced >= this.#window - 1) {
       this.sync();
       unsynced = 0;
@@ -229,6 +256,7 @@ export class StoreWriter {
       writer.writeUnsynced(this.batch, fields, beginsSegment);
     } catch (error) {
       this.#inSegment = undefined;
+      this.health.report(error, last.number);
       if (isFailedSync(error) || !this.#isWrittenAfterAll()) throw error;
       return;
     }

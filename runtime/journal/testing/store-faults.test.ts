@@ -6,6 +6,7 @@ import { Random } from '../../../actors/testing/simulation/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { Absent, BATCH_HEADER_BYTES } from '../batch.ts';
+import { Mark } from '../header-marks.ts';
 import { JournalReader } from '../journal-reader.ts';
 import { EMPTY } from '../journal-writer.ts';
 import { segmentOffset } from '../segments.ts';
@@ -181,7 +182,9 @@ faults('a flipped bit is harmless, discards the last batch, or is reported', () 
       const damaged = disk.restarted();
       damaged.flip(STORE_NAME, at, bit);
       const outcome = outcomeOf(damaged, model);
-      if (at < SHAPE_BYTES) assert.is(outcome, 'corrupt', `in the first block: offset=${at}`);
+      // A damaged mark is ignored.
+      const expected = at >= Mark.DURABLE && at < SECTOR_BYTES ? 'right' : 'corrupt';
+      if (at < SHAPE_BYTES) assert.is(outcome, expected, `in the first block: offset=${at}`);
       outcomes.push(outcome);
     }
   }

@@ -27,6 +27,7 @@ export function isCorrupt(error: unknown): boolean {
 
 /** The error for a failed append that is known to have left no change in the log. */
 export function notAppendedError(cause: unknown): TangoError {
+  if (isStoreError(cause) && cause.position === undefined) return cause;
   const text = 'the log did not respond in time, and the change was not appended';
   return new TangoError('ERR_TIMEOUT', text, { cause });
 }
@@ -34,11 +35,17 @@ export function notAppendedError(cause: unknown): TangoError {
 /** The error for a change that was appended, but whose result could not be determined in time. */
 export function outcomeUnknownError(position: Position, cause: unknown): TangoError {
   const text = `the change is in the log, but its outcome is not known: position=${position}`;
-  return new TangoError('ERR_TIMEOUT', text, { position, cause });
+  if (!isStoreError(cause)) return new TangoError('ERR_TIMEOUT', text, { position, cause });
+  return new TangoError(cause.code, `${text}; ${cause.message}`, { position, cause });
 }
 
 /** The error for a change that was appended, but trimmed before this thread played it. */
 export function outcomeTrimmedError(position: Position): TangoError {
   const text = `the change is in the log, but its outcome has been trimmed: position=${position}`;
   return new TangoError('ERR_TRIMMED', text, { position });
+}
+
+/** Returns true for a failed disk or a damaged store. Unlike a timeout, it does not go away on a retry. */
+function isStoreError(error: unknown): error is TangoError {
+  return error instanceof TangoError && ['ERR_DISK_FAILED', 'ERR_CORRUPT'].includes(error.code);
 }

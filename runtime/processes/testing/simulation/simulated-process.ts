@@ -152,10 +152,7 @@ export class SimulatedProcess {
     retireChunksOf(this.memory, this.#ownerFlight, incarnation);
     threads.release(flight.thread);
     this.memory.views.release(flight.thread);
-    const started = this.#startClient(flight.thread);
-    this.threads[this.threads.indexOf(dead)] = started;
-    // Assume that the new descriptor does not hide a failed sync from this process.
-    started.thread.hasSyncError = this.owner.hasSyncError;
+    this.threads[this.threads.indexOf(dead)] = this.#startClient(flight.thread);
   }
 
   /** Publishes this process's trim mark, and reads the records of the other processes. */
@@ -271,7 +268,6 @@ export class SimulatedProcess {
       nap: (ms) => {
         machine.nowMs += ms;
       },
-      syncAsync: async () => file.sync(),
       growTo: file.growTo,
       watch: () => undefined,
       processes: () => [],
