@@ -123,7 +123,7 @@ export class JournalWriter {
    * @param beginsSegment Start the lowest free segment even if the batch fits in the current one.
    */
   write(batch: BatchWriter, head: BatchFields, beginsSegment = false): number {
-    if (this.#end.number > 0 && !this.#isLastBatchInFile()) throw new StoreReplaced();
+    if (this.#end.number > 0 && !this.isLastBatchInFile()) throw new StoreReplaced();
     const end = this.#put(batch, head, beginsSegment, false);
     this.file.sync();
     this.#end = end;
@@ -196,7 +196,7 @@ export class JournalWriter {
 
   /** See Segments.moveHighest(). Throws StoreReplaced like write(). */
   moveHighest(): void {
-    if (!this.#isLastBatchInFile()) throw new StoreReplaced();
+    if (!this.isLastBatchInFile()) throw new StoreReplaced();
     this.segments.moveHighest();
   }
 
@@ -207,7 +207,7 @@ export class JournalWriter {
   }
 
   /** Checks that the file still has the last batch's checksum, and so has not been overwritten. */
-  #isLastBatchInFile(): boolean {
+  isLastBatchInFile(): boolean {
     const count = this.file.read(LAST_CHECKSUM_BYTES, this.#end.last);
     return count === LAST_CHECKSUM_BYTES.length && LAST_CHECKSUM[0] === this.#end.checksum >>> 0;
   }

@@ -7,6 +7,7 @@
  *    8 | checksum of the rest of the block                             |
  *   12 | format number                                                 |
  *   16 | the shape as JSON, padded with newlines                       |
+ *      | bytes 476 to 511 of the padding hold marks (header-marks.ts)  |
  * 4096 +---------------------------------------------------------------+
  *
  * Every future format keeps this block, so that a newer store can be distinguished from a damaged one.
@@ -18,6 +19,7 @@ import { footprintMax, type LogSizes, limitOf, nominalBytes } from '../../actors
 import { TangoError } from '../../common/tango-error.ts';
 import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
+import { eraseMarks } from './header-marks.ts';
 import { type JournalFile, writeFully } from './journal-folder.ts';
 
 /** The format that this version writes. It reads all earlier formats as well. */
@@ -109,6 +111,7 @@ export function encodeShape(shape: StoreShape): Uint8Array {
 export function readHeader(file: Pick<JournalFile, 'read'>, name: string): StoreHeader {
   const block = Buffer.alloc(SHAPE_BYTES);
   const bytes = file.read(block, 0);
+  eraseMarks(block);
   if (MAGIC.compare(block, 0, MAGIC.length) !== 0) {
     throw new TangoError('ERR_CORRUPT', `not a tangolog store: file=${name}, offset=0`);
   }
@@ -134,6 +137,7 @@ export function readHeader(file: Pick<JournalFile, 'read'>, name: string): Store
 export function upgradeFormat(file: JournalFile): void {
   const block = Buffer.alloc(SHAPE_BYTES);
   file.read(block, 0);
+  eraseMarks(block);
   writeFully(file, withFormat(block, FORMAT).subarray(CHECKSUM_AT, TEXT_AT), CHECKSUM_AT);
   file.sync();
 }

@@ -103,6 +103,7 @@ export class MailboxLink {
       this.#host.flush();
       this.kick();
     };
+    if (this.client.sharedStore !== undefined) this.client.sharedStore.kick = kickNow;
     this.#inlineSync = options.ownStep?.(this.client);
     const schedule = (task: () => void, inThisTick: boolean): void =>
       inThisTick ? this.atTickEnd(task) : setImmediate(task);

@@ -43,8 +43,6 @@ export interface StoreAccess {
   unlock(): void;
   /** Blocks the thread for about `ms`, without using a core. */
   nap(ms: number): void;
-  /** Syncs the store's file without blocking the thread. */
-  syncAsync(): Promise<void>;
   /**
    * Appends zeros until the store's file has `bytes`. It never overwrites anything, so it needs no lock. Does
    * nothing unless the access was opened with `mayGrow`.
@@ -90,7 +88,6 @@ export async function openStoreAccess(
       tryLock: () => tryLockDescriptor(writeLock),
       unlock: () => unlockDescriptor(writeLock),
       nap,
-      syncAsync: () => log.datasync(),
       growTo: (bytes) => {
         for (let missing = 1; appender && missing > 0; ) {
           missing = bytes - fstatSync(appender.fd).size;

@@ -107,6 +107,7 @@ export class StoreKeeper implements Actor {
     if (gateway.isClosed) return;
     this.#applyTrims();
     gateway.tryWrite();
+    gateway.markDurable();
     client.space.flush();
     // There are no holes, so spare the housekeeper the search for them.
     sequencer.raiseDecidedMark(gateway.cursor.mark);

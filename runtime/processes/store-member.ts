@@ -53,18 +53,20 @@ export class StoreMember {
   }
 
   /**
-   * Writes and syncs the batch that records this process's number. Returns false if the write lock is taken.
+   * Writes and syncs the batch that records this process's number. Returns false if it cannot do so yet.
    * @param numberOf Returns the number. It is called with the lock, and with the cursor at the store's end.
    */
   tryJoin(numberOf: () => number): boolean {
     const { file, shape } = this.#parts.store;
-    this.hasJoined = this.#tryWithLock(() => {
+    this.#tryWithLock(() => {
+      if (!this.#writer.mayJoin()) return;
       // A sync does not report a failure from before this process opened the file, so write again what such
       // a failure may have lost.
       const copies = copiesIn(this.cursor.segments.read());
       rewriteUnsynced(file, shape, { ...this.contents().end, copies });
       const threads = firstIncarnation(numberOf() + 1) - 1;
       this.#writer.writeEmpty({ threads, hasNoTrims: this.cursor.last.hasNoTrims === true });
+      this.hasJoined = true;
     });
     // Sync BEFORE this process grants a position. The last durable batch may record a clean close.
     if (this.hasJoined) this.#writer.sync();
@@ -111,9 +113,7 @@ export class StoreMember {
    */
   tryLeave(hasOtherProcesses: () => boolean): boolean {
     return this.#tryWithLock(() => {
-      if (hasOtherProcesses()) return;
-      this.#writer.sync();
-      this.#writer.writeEmpty({ window: 0, hasNoTrims: this.cursor.last.hasNoTrims === true });
+      if (!hasOtherProcesses()) this.#writer.writeClosed();
     });
   }
 
