@@ -53,6 +53,8 @@ export class Attempt<T> implements JobControl {
   readonly entry: JobEntry<T>;
   readonly id: Run;
   readonly slot: Slot;
+  /** The `now` of the operation that took the job. */
+  readonly takenAt: number;
   /** Avoid reading `controller.signal`. Node creates it lazily, which costs as much as a short job. */
   readonly controller = new AbortController();
   /**
@@ -69,12 +71,19 @@ export class Attempt<T> implements JobControl {
   /** The latest argument of fail(). */
   #failure: unknown;
 
-  constructor(context: JobsContext<T>, owner: AttemptOwner<T>, entry: JobEntry<T>, slot: Slot) {
+  constructor(
+    context: JobsContext<T>,
+    owner: AttemptOwner<T>,
+    entry: JobEntry<T>,
+    slot: Slot,
+    takenAt: number,
+  ) {
     this.#context = context;
     this.#owner = owner;
     this.entry = entry;
     this.id = runOf(entry);
     this.slot = slot;
+    this.takenAt = takenAt;
   }
 
   /** Calls `handler` and records its outcome, or records a timeout. `stop` is the signal of `work`. */
@@ -84,7 +93,9 @@ export class Attempt<T> implements JobControl {
     const deadline = new AttemptDeadline(key, terms.timeoutMs, this.controller, this.#owner.clock);
     this.#deadline = deadline;
     let outcome!: Promise<Outcome>;
-    const hasEnded = await deadline.race(() => (outcome = this.#call(handler)));
+    const hasEnded = await deadline.race(
+      () => (outcome = this.#call((job) => deadline.measure(() => handler(job)))),
+    );
     if (deadline.error === undefined) return this.#record(await outcome, stop);
     await this.#endings;
     if (this.state === 'running') await this.#reject(deadline.error);

@@ -1,5 +1,7 @@
 /** The time limit of one attempt. Only the thread that runs the attempt measures it. */
+import { types } from 'node:util';
 import { TangoError } from '../../common/tango-error.ts';
+import { queueMicrotask } from '../../shared-memory/real-time.ts';
 
 /** The longest delay that setTimeout() supports. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -19,6 +21,8 @@ export class AttemptDeadline {
   readonly #endMs: number;
   readonly #controller: AbortController;
   readonly #clock: Clock;
+  /** When the job's function ended. Undefined while it runs. */
+  #endedMs: number | undefined;
   #cancelTimer: (() => void) | undefined;
   /** Ends the current race(). Undefined before and after it. */
   #endRace: (() => void) | undefined;
@@ -46,10 +50,36 @@ export class AttemptDeadline {
     return hasEnded;
   }
 
+  /**
+   * Calls the job's function, and records when it ends. race() learns of the end only some microtasks later,
+   * and the function of another job may block the thread in between.
+   */
+  measure(call: () => unknown): unknown {
+    let result: unknown;
+    try {
+      result = call();
+      // Awaiting a thenable calls its then(), which may start work and must not be called twice.
+      if (typeof (result as PromiseLike<unknown>)?.then === 'function')
+        result = Promise.resolve(result);
+      return result;
+    } finally {
+      let returnedMs: number | undefined = this.#clock.now();
+      const end = (): void => {
+        this.#endedMs = returnedMs ?? this.#clock.now();
+      };
+      if (types.isPromise(result)) result.then(end, end);
+      else end();
+      // For a settled promise, end() runs BEFORE this microtask, and uses the time of the return.
+      queueMicrotask(() => {
+        returnedMs = undefined;
+      });
+    }
+  }
+
   /** Whether the time has passed. Has no effects, so it is safe in a transaction. */
   get hasPassed(): boolean {
     if (this.error !== undefined) return true;
-    return this.#endRace !== undefined && this.#clock.now() >= this.#endMs;
+    return this.#endRace !== undefined && (this.#endedMs ?? this.#clock.now()) >= this.#endMs;
   }
 
   /** If the time has passed, sets `error`, aborts the signal and ends the race. */

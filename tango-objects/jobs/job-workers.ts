@@ -5,14 +5,13 @@
 
 import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
-import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
 import type { Attempt, JobHandler } from './job-attempt.ts';
-import { TIMER_MS_MAX } from './job-deadline.ts';
 import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
 import type { JobsContext } from './jobs-context.ts';
 import type { RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
+import { timedWait } from './timed-wait.ts';
 
 export class JobWorkers<T> {
   readonly #context: JobsContext<T>;
@@ -88,29 +87,10 @@ export class JobWorkers<T> {
     return this.#context.table().dueAt(this.#context.thread, isIsolated);
   }
 
-  /**
-   * Resolves when a job may be available. Each check reads the clock, so a clock that jumps is noticed. The
-   * timer only makes a job start on time between two checks.
-   */
-  async #wait(signal: AbortSignal): Promise<void> {
+  /** Resolves when a job may be available. */
+  #wait(signal: AbortSignal): Promise<void> {
     const dueAt = this.#dueAt(false);
-    const isDone = (): true | undefined =>
-      this.#choose() !== undefined || this.#dueAt(false) < dueAt || undefined;
-    const waitMs = dueAt - Date.now();
-    // Skip the timer when it is not needed: with its own signal it would cost more than the next job.
-    if (waitMs <= 0 || waitMs > TIMER_MS_MAX)
-      return void (await this.#context.until(isDone, signal));
-    const wait = new AbortController();
-    const stop = (): void => wait.abort();
-    const unsubscribe = whenAborted(signal, stop);
-    const timer = setTimeout(stop, waitMs);
-    try {
-      await this.#context.until(isDone, wait.signal);
-    } catch (error) {
-      if (signal.aborted || !wait.signal.aborted) throw error;
-    } finally {
-      clearTimeout(timer);
-      unsubscribe();
-    }
+    const isDone = (): boolean => this.#choose() !== undefined || this.#dueAt(false) < dueAt;
+    return timedWait(this.#context, isDone, dueAt, signal);
   }
 }

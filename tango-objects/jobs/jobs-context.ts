@@ -15,7 +15,7 @@ export interface JobsContext<T> {
   /** Brings the view up to date. Throws if the view cannot be read. */
   refresh(conflictKey?: string): void;
   isInBody(): boolean;
-  change<R>(operation: Operation<T>): Promise<R>;
+  change<R>(operation: Operation<T>, durability?: 'later'): Promise<R>;
   changeSync<R>(operation: Operation<T>, durability?: 'later'): R;
   /** Resolves to the first result of `read` other than undefined. Calls it after each change, and often. */
   until<R>(read: () => R | undefined, signal?: AbortSignal): Promise<R>;

@@ -11,12 +11,14 @@ export interface QueueState extends JobTotals {
   readonly isPaused: boolean;
   readonly limit: JobLimit;
   /**
-   * The first `startCount` elements are the times of the latest takes under a rate limit. Successive states
-   * share the array and only append to it, so an older state can be restored.
+   * The times that count against the rate limit, at most `limit.max`, in the order in which they were
+   * recorded. They are split into chunks, so that a change copies only one chunk.
    */
-  readonly starts: number[];
+  readonly starts: readonly (readonly number[])[];
   readonly startCount: number;
 }
+
+const CHUNK_LENGTH_MAX = 256;
 
 export function newQueueState(): QueueState {
   const limit = { concurrency: undefined, max: undefined, perMs: undefined };
@@ -34,29 +36,73 @@ export function isUsed({ finished, failed, isPaused, limit }: QueueState): boole
 
 /** Returns the earliest time at which the queue allows a take. It may be -Infinity or Infinity. */
 export function opensAt(state: QueueState, running: number): number {
-  const { concurrency = Number.POSITIVE_INFINITY, max, perMs } = state.limit;
-  if (state.isPaused || running >= concurrency) return Number.POSITIVE_INFINITY;
-  if (max === undefined || state.startCount < max) return Number.NEGATIVE_INFINITY;
-  return state.starts[state.startCount - max] + perMs!;
+  const { concurrency = Number.POSITIVE_INFINITY } = state.limit;
+  return state.isPaused || running >= concurrency ? Number.POSITIVE_INFINITY : rateOpensAt(state);
+}
+
+/** Returns the earliest time at which the rate limit allows another start. It may be -Infinity. */
+export function rateOpensAt({ starts, startCount, limit: { max, perMs } }: QueueState): number {
+  return max === undefined || startCount < max ? Number.NEGATIVE_INFINITY : starts[0][0] + perMs!;
 }
 
 /** Returns a copy of the start times that count against the rate limit, oldest first. */
-export function recentStarts({ starts, startCount, limit: { max = 0 } }: QueueState): number[] {
-  return starts.slice(Math.max(0, startCount - max), startCount);
+export function recentStarts({ starts }: QueueState): number[] {
+  return ([] as number[]).concat(...starts);
 }
 
-/** Counts a take against the rate limit, in amortized O(1). */
-export function withStart(state: QueueState, now: number): QueueState {
+/** Counts a start against the rate limit. If the limit is reached, it replaces the oldest start. */
+export function withStart(state: QueueState, time: number): QueueState {
   const { max } = state.limit;
   if (max === undefined) return state;
-  const isFull = state.startCount >= 2 * max;
-  const [starts, count] = isFull ? [recentStarts(state), max] : [state.starts, state.startCount];
-  starts[count] = now;
-  return { ...state, starts, startCount: count + 1 };
+  const { starts, startCount } = state.startCount < max ? state : withoutStartAt(state, 0, 0);
+  const last = starts.at(-1);
+  const fits = last !== undefined && last.length < CHUNK_LENGTH_MAX;
+  const chunks = fits ? starts.with(-1, [...last, time]) : [...starts, [time]];
+  return { ...state, starts: chunks, startCount: startCount + 1 };
+}
+
+/** Appends the start times of a checkpoint or an export. */
+export function withSavedStarts(state: QueueState, times: readonly number[]): QueueState {
+  const starts = [...state.starts];
+  for (let i = 0; i < times.length; i += CHUNK_LENGTH_MAX) {
+    starts.push(times.slice(i, i + CHUNK_LENGTH_MAX));
+  }
+  return { ...state, starts, startCount: state.startCount + times.length };
+}
+
+/** Stops counting one start with this time. Returns the same state if no such start counts any more. */
+export function withoutStart(state: QueueState, time: number): QueueState {
+  const chunk = state.starts.findLastIndex((times) => times.includes(time));
+  return chunk < 0 ? state : withoutStartAt(state, chunk, state.starts[chunk].lastIndexOf(time));
+}
+
+/**
+ * Moves a start from `from` to `to`. If another start has replaced it, the rate limit must allow a new start
+ * at `now`. Returns undefined if it does not.
+ */
+export function withMovedStart(
+  state: QueueState,
+  from: number | undefined,
+  to: number,
+  now: number,
+): QueueState | undefined {
+  const others = from === undefined ? state : withoutStart(state, from);
+  return now < rateOpensAt(others) ? undefined : withStart(others, to);
 }
 
 /** Replaces the limits. The recent starts count against the new rate limit too. */
-export function withLimit(state: QueueState, limit: JobLimit): QueueState {
-  const starts = limit.max === undefined ? [] : recentStarts(state).slice(-limit.max);
-  return { ...state, limit, starts, startCount: starts.length };
+export function withLimit(
+  state: QueueState,
+  limit: JobLimit,
+  starts: readonly number[] = recentStarts(state),
+): QueueState {
+  const counted = limit.max === undefined ? [] : starts.slice(-limit.max);
+  return withSavedStarts({ ...state, limit, starts: [], startCount: 0 }, counted);
+}
+
+function withoutStartAt(state: QueueState, chunk: number, index: number): QueueState {
+  const rest = state.starts[chunk].toSpliced(index, 1);
+  const starts =
+    rest.length > 0 ? state.starts.with(chunk, rest) : state.starts.toSpliced(chunk, 1);
+  return { ...state, starts, startCount: state.startCount - 1 };
 }

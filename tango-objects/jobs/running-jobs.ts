@@ -25,6 +25,7 @@ import {
 import { codeOf } from './job-retries.ts';
 import { runOf } from './job-rules.ts';
 import type { JobsContext } from './jobs-context.ts';
+import { StartPermit } from './start-permit.ts';
 import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 
 /** How often the log is polled while jobs run. A wake-up for each append would slow down every writer. */
@@ -71,14 +72,15 @@ export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {
   async take(kind: TakeKind): Promise<Attempt<T> | undefined> {
     const { sessions, change, now } = this.#context;
     const slot = new Slot(this, kind);
+    const takenAt = now();
     let entry: JobEntry<T> | undefined;
     this.#taking++;
     try {
       const worker = sessions.take();
       entry = await change(
         kind === 'ordinary'
-          ? [TAKE, worker, now()]
-          : [TAKE_ISOLATED, worker, now(), kind === 'joining'],
+          ? [TAKE, worker, takenAt]
+          : [TAKE_ISOLATED, worker, takenAt, kind === 'joining'],
       );
     } finally {
       this.#taking--;
@@ -86,7 +88,7 @@ export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {
     }
     if (entry === undefined) return undefined;
     if (entry.isolation !== undefined) slot.extendHold(entry.isolation.sharedCrashes);
-    const attempt = new Attempt(this.#context, this, entry, slot);
+    const attempt = new Attempt(this.#context, this, entry, slot, takenAt);
     // The key may have been deleted, added and taken again since the last check.
     const previous = this.#running.get(entry.key);
     this.#attempts.add(attempt);
@@ -98,17 +100,23 @@ export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {
   }
 
   /**
-   * Calls `handler` unless the job is lost, and records the result. `stop` is the signal of `work`. If it is
-   * already aborted, the job is released instead.
+   * Calls `handler` as soon as the rate limit allows, unless the job is lost, and records the result. `stop`
+   * is the signal of `work`. If it is aborted before the call, the job is released instead.
    */
   async run(attempt: Attempt<T>, handler: JobHandler<T>, stop: AbortSignal): Promise<void> {
+    const permit = new StartPermit(this.#context, attempt.takenAt);
     try {
       const flagging = attempt.state === 'running' ? attempt.slot.start() : undefined;
       if (flagging !== undefined) await flagging;
-      // No await may separate this check from the call.
-      if (!this.#check(attempt)) return;
-      await (stop.aborted ? attempt.release() : attempt.run(handler, stop));
+      // No await may separate the last checks from the call.
+      for (;;) {
+        if (!this.#check(attempt)) return;
+        if (stop.aborted) return await attempt.release();
+        if (permit.tryUse()) return await attempt.run(handler, stop);
+        await permit.renew(() => stop.aborted || attempt.state !== 'running');
+      }
     } finally {
+      permit.cancel();
       this.#remove(attempt);
     }
   }

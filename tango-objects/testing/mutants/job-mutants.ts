@@ -7,6 +7,7 @@ const RUNNING = 'tango-objects/jobs/running-jobs';
 const JOBS = 'tango-objects/testing/jobs/jobs';
 const OUTCOMES = 'tango-objects/testing/jobs/job-outcomes';
 const FAULTS = 'tango-objects/testing/jobs/jobs-faults';
+const RATE = 'tango-objects/testing/jobs/rate-limit';
 const SHUTDOWN = 'tango-objects/testing/jobs/jobs-shutdown';
 
 export const JOB_MUTANTS: readonly Mutant[] = [
@@ -109,6 +110,18 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     file: RUNNING,
     edits: [['if (!this.#check(attempt))', 'if (false)']],
     seenBy: [FAULTS, 'any step of its take'],
+  },
+  {
+    what: 'a rate limit counts takes instead of starts',
+    file: RUNNING,
+    edits: [['if (permit.tryUse())', 'if (true)']],
+    seenBy: [RATE, 'a stall of 0.9 periods, in memory'],
+  },
+  {
+    what: 'a handler starts after the time at which it counts',
+    file: 'tango-objects/jobs/start-permit',
+    edits: [[' && now() < this.#countedAt', '']],
+    seenBy: [RATE, 'a stall of 0.9 periods, in memory'],
   },
   {
     what: 'a take that is in flight at close is not released',
