@@ -64,6 +64,10 @@ export const EXPIRE = 25;
 /** Supplies the result of a job that was finished before its function returned. */
 export const SET_RESULT = 26;
 
+// Format 3.
+/** Moves the time at which an attempt counts against the rate limit. See start-permit.ts. */
+export const MOVE_START = 27;
+
 export const EXPIRE_BATCH_SIZE = 1024;
 
 /** How many jobs of a dead thread are recovered in one change. */
@@ -101,6 +105,7 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [SET_PAUSED]: 2,
   [EXPIRE]: 2,
   [SET_RESULT]: 6,
+  [MOVE_START]: 5,
 };
 
 const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
@@ -170,6 +175,15 @@ export type Complete = readonly [
   isResultPending?: boolean | undefined,
 ];
 
+/** Without `from`, the attempt does not count yet. Without `to`, it will not start, and stops counting. */
+export type MoveStart = readonly [
+  typeof MOVE_START,
+  thread: number,
+  now: number,
+  from: number | undefined,
+  to?: number | undefined,
+];
+
 export type Recover = readonly [
   typeof RECOVER,
   thread: number,
@@ -207,6 +221,7 @@ export type Operation<T> =
   | readonly [typeof SET_PAUSED, isPaused: boolean]
   | readonly [typeof EXPIRE, now: number]
   | LateError<T>
+  | MoveStart
   | readonly [
       typeof FLAG_THREADS | typeof UNFLAG_THREADS,
       threads: readonly number[],
@@ -323,6 +338,8 @@ export function describeJobs(change: unknown): JobChange {
     case FLAG_THREADS:
     case UNFLAG_THREADS:
       return { threads: change[1] };
+    case MOVE_START:
+      return { threads: [change[1]] };
     case STOP_THREADS:
       return { stop: change[1] };
     case LEAVE:

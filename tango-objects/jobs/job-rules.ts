@@ -24,6 +24,7 @@ import {
   type LateError,
   LEAVE,
   LIMIT,
+  MOVE_START,
   type Operation,
   PAUSE,
   POSTPONE,
@@ -58,6 +59,7 @@ import {
 import type { JobTable } from './job-table.ts';
 import { blankTerms, repeats } from './job-terms.ts';
 import { isSameLimit, withLimit, withStart } from './queue-state.ts';
+import { moveStart } from './start-permit.ts';
 
 /** The stored error of an attempt that crashed. crash() also uses it to recognize a second crash in a row. */
 export const THREAD_ENDED = 'the thread that ran it has ended';
@@ -113,6 +115,8 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
     case LIMIT:
       table.queue = withLimit(table.queue, limitOf(operation));
       return undefined;
+    case MOVE_START:
+      return moveStart(table, operation);
     case SET_PAUSED:
       table.queue = { ...table.queue, isPaused: operation[1] };
       return undefined;

@@ -25,7 +25,7 @@ import { type Run, ThreadFlag } from './job-operation.ts';
 import type { JobLimit } from './job-options.ts';
 import { JobQueue, type Queued } from './job-queue.ts';
 import { decodeState, encodeStates } from './job-state.ts';
-import { type JobTotals, newQueueState, opensAt } from './queue-state.ts';
+import { type JobTotals, newQueueState, opensAt, withSavedStarts } from './queue-state.ts';
 import { WaitingJobs } from './waiting-jobs.ts';
 
 /** How many failed jobs are retained. */
@@ -310,9 +310,8 @@ export class JobTable<T> {
     if ('job' in state) this.set(state.job);
     else if ('flags' in state) this.#flags = state.flags;
     else if ('queue' in state) this.queue = state.queue;
-    else if ('starts' in state) {
-      this.queue = { ...this.queue, startCount: this.queue.starts.push(...state.starts) };
-    } else {
+    else if ('starts' in state) this.queue = withSavedStarts(this.queue, state.starts);
+    else {
       this.#added = state.added;
       this.#failures = state.failures;
       this.#paused = state.paused;

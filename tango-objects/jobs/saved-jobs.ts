@@ -4,7 +4,7 @@ import { type JobEntry, NEW_ISOLATION, stateOf } from './job-entry.ts';
 import type { JobLimit } from './job-options.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobTerms } from './job-terms.ts';
-import { isUsed, type JobTotals, recentStarts } from './queue-state.ts';
+import { isUsed, type JobTotals, recentStarts, withLimit } from './queue-state.ts';
 
 /** A JobSpec whose data is a plain value instead of a Stored value. */
 export interface SavedSpec<T> {
@@ -62,8 +62,8 @@ export function* savedJobs<T>(table: JobTable<T>): Iterable<SavedJob<T>> {
 export function putJob<T>(table: JobTable<T>, saved: SavedJob<T>): boolean {
   if ('key' in saved) return putEntry(table, saved);
   if ('queue' in saved) {
-    const starts = [...saved.queue.starts];
-    table.queue = { ...saved.queue, starts, startCount: starts.length };
+    const { starts, ...queue } = saved.queue;
+    table.queue = withLimit({ ...table.queue, ...queue }, queue.limit, starts);
     return true;
   }
   const job = table.get(saved.successor);

@@ -139,7 +139,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       random: () => Math.random(),
       refresh: (conflictKey) => this.ready(conflictKey),
       isInBody: () => binding.isInBody(),
-      change: (operation) => this.#change(operation),
+      change: (operation, durability) =>
+        binding.withDurability(durability, () => this.#change(operation)),
       changeSync: (operation, durability) =>
         binding.withDurability(durability, () =>
           this.changeSync(operation, conflictKeysOf(operation), ANY_GENERATION),

@@ -133,6 +133,7 @@ version update tag and length: 0 5
 
 const FORMAT_3 = `
 etcd begin fields: revision position batches format
+jobs operation 27: 5
 `;
 
 /** The rows of each format, starting with format 1. */
