@@ -7,7 +7,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../common/tango-error.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
-import { listen, newAddress, readLine, removeStaleSockets } from './local-socket.ts';
+import { isBacklogFull, listen, newAddress, readLine } from './local-socket.ts';
+import { removeStaleSockets } from './socket-file.ts';
 
 const DEADLINE_MS = 5000;
 
@@ -93,6 +94,12 @@ localSocket('removes the files of processes that are gone, and nothing else', as
   } finally {
     rmSync(folder, { recursive: true });
   }
+});
+
+localSocket('retries after Windows has waited in vain for a busy listener', () => {
+  const { path } = newAddress('win32');
+  assert.ok(isBacklogFull({ code: 'ETIMEDOUT' }, path));
+  assert.not(isBacklogFull({ code: 'ENOENT' }, path));
 });
 
 localSocket('reports why listening failed', async () => {

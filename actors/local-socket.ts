@@ -2,21 +2,30 @@
  * Helpers for the local sockets through which the threads of a log detect each other's exits. A peer
  * introduces itself by sending one line.
  *
- * On Linux and Windows, socket names live outside the file system. Elsewhere sockets are files, whose paths
- * must be short (103 bytes on macOS). Node removes the file when the listening thread exits, but not when a
- * signal or process.exit() ends the process. The next process that listens removes such stale files.
+ * On Linux and Windows, socket names live outside the file system. Elsewhere sockets are files
+ * (socket-file.ts), whose paths must be short (103 bytes on macOS).
  */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { lstatSync, readdirSync, readSync, statSync, unlinkSync } from 'node:fs';
+import { readSync, statSync } from 'node:fs';
 import type { Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { TangoError } from '../common/tango-error.ts';
+import {
+  descriptorOf,
+  isFilePath,
+  isSocketFile,
+  type ListenerIdentity,
+  restoreFolder,
+  restoreOnRequest,
+} from './socket-file.ts';
 
 /** The path at which a thread listens, and the secret that peers must send first. It can be cloned. */
 export interface SocketAddress {
   readonly path: string;
   readonly secret: string;
+  /** Set if the socket is a file. It distinguishes a deleted file from a listener that has closed. */
+  readonly listener?: ListenerIdentity | undefined;
 }
 
 type Platform = typeof process.platform;
@@ -27,7 +36,6 @@ const FILE_PATH_BYTES_MAX = 103;
 const SUFFIX_BYTES = 11;
 /** The backlog is as large as systems allow, because all threads may attach at once. */
 const BACKLOG = 4096;
-const FILE_NAME = /^tangolog-(\d+)-[\da-f]{12}(?:-\d+)?$/;
 
 export function newAddress(platform: Platform = process.platform): SocketAddress {
   return { path: socketPath(platform), secret: randomUUID() };
@@ -41,18 +49,21 @@ function socketPath(platform: Platform): string {
 }
 
 function folderFor(name: string): string {
-  const bytes = Buffer.byteLength(join(tmpdir(), name)) + SUFFIX_BYTES;
-  return bytes <= FILE_PATH_BYTES_MAX ? tmpdir() : '/tmp';
+  const folder = resolve(tmpdir());
+  const bytes = Buffer.byteLength(join(folder, name)) + SUFFIX_BYTES;
+  return bytes <= FILE_PATH_BYTES_MAX ? folder : '/tmp';
 }
 
 /** Listens at `path` without keeping the process alive. Rejects with ERR_UNSUPPORTED if that fails. */
 export async function listen(server: Server, path: string): Promise<void> {
+  // Without `exclusive`, node:cluster would create the listener in the primary process.
+  const options = { path, exclusive: true, backlog: BACKLOG };
+  if (isFilePath(path)) restoreFolder(path);
   try {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
-      // Without `exclusive`, node:cluster would create the listener in the primary process. The call throws
-      // if Node's permission model forbids it.
-      server.listen({ path, exclusive: true, backlog: BACKLOG }, resolve);
+      // The call throws if Node's permission model forbids it.
+      server.listen(options, resolve);
     });
   } catch (cause) {
     const text = 'cannot listen on the local socket that connects the threads of a log';
@@ -61,50 +72,22 @@ export async function listen(server: Server, path: string): Promise<void> {
   // Ignore failures to accept a connection. The connecting peer handles them.
   server.on('error', () => {});
   server.unref();
-}
-
-/** Removes stale socket files that crashed processes left in `folder`. Errors are ignored. */
-export function removeStaleSockets(folder: string): void {
-  for (const path of staleSockets(folder)) {
-    try {
-      if (lstatSync(path).isSocket()) unlinkSync(path);
-    } catch {
-      // Another process has already removed the file, or this process lacks the permission.
-    }
-  }
-}
-
-function staleSockets(folder: string): string[] {
-  try {
-    const names = readdirSync(folder).filter((name) => {
-      const [, pid] = FILE_NAME.exec(name) ?? [];
-      return pid !== undefined && !isRunning(Number(pid));
-    });
-    return names.map((name) => join(folder, name));
-  } catch {
-    // The folder is not readable.
-    return [];
-  }
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== 'ESRCH';
-  }
+  if (isFilePath(path)) restoreOnRequest(server, options);
 }
 
 /** Returns true if connecting failed because the listener's backlog is full, so a retry may succeed. */
 export function isBacklogFull(error: unknown, path: string): boolean {
   const { code } = error as NodeJS.ErrnoException;
+  // On Windows the backlog has four places, and libuv reports ETIMEDOUT after it has waited 30 s for one.
+  if (code === 'EAGAIN' || code === 'ETIMEDOUT') return true;
   // Some systems report a full backlog as ECONNREFUSED. The socket file shows that a listener exists.
-  return code === 'EAGAIN' || (code === 'ECONNREFUSED' && isSocketFile(path));
+  return code === 'ECONNREFUSED' && isSocketFile(path);
 }
 
-function isSocketFile(path: string): boolean {
-  return path[0] === '/' && lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true;
+/** Returns true if connecting failed because the socket's file does not exist. */
+export function isFileMissing(error: unknown, path: string): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return isFilePath(path) && (code === 'ENOENT' || code === 'ENOTDIR');
 }
 
 /**
@@ -114,7 +97,7 @@ function isSocketFile(path: string): boolean {
 export function hasPeerClosed(socket: Socket, path: string): boolean {
   // Node has already seen the end of the stream, but has not emitted 'close' yet.
   if (socket.destroyed || socket.readableEnded) return true;
-  const { fd = -1 } = (socket as { _handle?: { fd?: number } })._handle ?? {};
+  const fd = descriptorOf(socket);
   try {
     if (fd >= 0) return readSync(fd, new Uint8Array(1)) === 0;
     // Windows exposes no descriptor, but removes a named pipe together with its listener.

@@ -22,13 +22,14 @@ import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import {
   hasPeerClosed,
   isBacklogFull,
+  isFileMissing,
   listen,
   newAddress,
   readLine,
-  removeStaleSockets,
   type SocketAddress,
 } from './local-socket.ts';
 import { type LogMemory, retireChunksOf } from './log-memory.ts';
+import { identityOf, isFilePath, removeStaleSockets, restoreFile } from './socket-file.ts';
 
 interface Registration {
   readonly thread: ThreadIndex;
@@ -45,7 +46,7 @@ type Answer = Registration | { readonly error: unknown };
 
 /** The owner's side of the protocol. */
 export class Registrar {
-  readonly address: SocketAddress;
+  #address = newAddress();
   readonly #server: Server;
   /** All open connections, whether or not their thread has registered. */
   readonly #sockets = new Set<Socket>();
@@ -60,7 +61,6 @@ export class Registrar {
     this.#memory = memory;
     this.#flight = flight;
     this.#firstClient = firstClient;
-    this.address = newAddress();
     server.on('connection', (socket) => this.#admit(socket));
   }
 
@@ -74,9 +74,15 @@ export class Registrar {
     const server = createServer();
     const registrar = new Registrar(server, memory, flight, first);
     const { path } = registrar.address;
-    if (path[0] === '/') removeStaleSockets(dirname(path));
+    if (isFilePath(path)) removeStaleSockets(dirname(path));
     await listen(server, path);
+    if (isFilePath(path))
+      registrar.#address = { ...registrar.address, listener: identityOf(server) };
     return registrar;
+  }
+
+  get address(): SocketAddress {
+    return this.#address;
   }
 
   get attached(): number {
@@ -156,7 +162,7 @@ export class Attachment {
    * unless leave() was called first.
    */
   static async register(address: SocketAddress, onClosed: () => void): Promise<Attachment> {
-    const socket = await connectToOwner(address.path);
+    const socket = await connectToOwner(address);
     const answer = await new Promise<Answer>((resolve, reject) => {
       const closed = (cause?: unknown): void => {
         socket.destroy();
@@ -214,15 +220,22 @@ export class Attachment {
 
 /**
  * Connects to the owner, retrying while its backlog is full. Rejects with ERR_CLOSED if it is not
- * listening.
+ * listening, or with ERR_UNSUPPORTED if its socket file was deleted and cannot be created again.
  */
-async function connectToOwner(path: string): Promise<Socket> {
+async function connectToOwner({ path, listener }: SocketAddress): Promise<Socket> {
   for (;;) {
     const socket = connect(path);
     try {
       await once(socket, 'connect');
       return socket;
     } catch (cause) {
+      if (listener !== undefined && isFileMissing(cause, path)) {
+        const answer = await restoreFile(path, listener);
+        if (answer === undefined) throw closedError(cause);
+        if (answer.failure === undefined) continue;
+        const text = "the log's socket file was deleted, and cannot be created again";
+        throw new TangoError('ERR_UNSUPPORTED', `${text}: ${answer.failure}`, { cause });
+      }
       if (!isBacklogFull(cause, path)) throw closedError(cause);
     }
     await new Promise<void>((resolve) => setTimeout(resolve, BACKLOG_RETRY_MS));

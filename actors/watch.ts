@@ -15,8 +15,9 @@
 import { connect, createServer, type Socket } from 'node:net';
 import { clearTimeout, setTimeout, type Timer } from '../shared-memory/real-time.ts';
 import type { ThreadIndex, ThreadTable } from '../shared-memory/thread-table.ts';
-import { listen, readLine, type SocketAddress } from './local-socket.ts';
+import { isFileMissing, listen, readLine, type SocketAddress } from './local-socket.ts';
 import type { LogMemory } from './log-memory.ts';
+import { requestRestore } from './socket-file.ts';
 
 /** The delay before reconnecting. It doubles with each attempt, up to RECONNECT_MS_MAX. */
 const RECONNECT_MS = 1;
@@ -116,10 +117,14 @@ export class MonitorConnection {
   }
 
   #connect(): void {
-    const socket = connect(pathOf(this.#location));
+    const path = pathOf(this.#location);
+    const socket = connect(path);
     this.#socket = socket;
     socket.unref();
-    socket.on('error', () => socket.destroy());
+    socket.on('error', (error) => {
+      if (isFileMissing(error, path)) requestRestore(path);
+      socket.destroy();
+    });
     socket.once('close', () => {
       if (this.#left) return;
       this.#retry = setTimeout(() => this.#connect(), this.#retryMs).unref();
