@@ -1,10 +1,12 @@
 /** The output of an export: standard output, or a file that appears atomically when it is complete. */
 import { once } from 'node:events';
-import { existsSync, realpathSync, rmSync, statSync } from 'node:fs';
-import { type FileHandle, open, rename, rm } from 'node:fs/promises';
-import { basename, dirname, join, resolve, sep } from 'node:path';
+import { existsSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
+import { type FileHandle, open, rm } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
+import { retryWhileBusy } from '../../runtime/journal/busy-files.ts';
+import { DiskFolder } from '../../runtime/journal/disk-folder.ts';
 import { SIGNALS } from '../interrupts.ts';
 import { UsageError } from '../text/option-values.ts';
 
@@ -13,6 +15,9 @@ type Producer<T> = (write: Write) => Promise<T>;
 
 /** Calls `produce` with a write function. A regular file appears only if `produce` succeeds. */
 type Target = <T>(produce: Producer<T>) => Promise<T>;
+
+/** Matches a named pipe or the null device of Windows. Even stat() would connect to a pipe. */
+const WINDOWS_DEVICE = /^\\\\\.\\(?:pipe\\|nul$)/i;
 
 /**
  * Returns the target of an export. Throws UsageError if the file is inside the store's directory.
@@ -24,14 +29,15 @@ type Target = <T>(produce: Producer<T>) => Promise<T>;
 export function exportTarget(directory: string, file?: string, isZipped = false): Target {
   if (file === undefined)
     return (produce) => (isZipped ? withGzip(writeToStdout, produce) : produce(writeToStdout));
-  const path = existsSync(file) ? realpathSync(file) : resolve(file);
-  const storePath = existsSync(directory) ? realpathSync(directory) : resolve(directory);
-  const folder = existsSync(dirname(path)) ? realpathSync(dirname(path)) : dirname(path);
-  if (`${folder}${sep}`.startsWith(`${storePath}${sep}`)) {
+  const isDevice = WINDOWS_DEVICE.test(file);
+  const path = isDevice ? file : realPathOf(file);
+  if (!isDevice && isWithin(realPathOf(dirname(path)), realPathOf(directory))) {
     throw new UsageError(`the file must be outside the store's directory: file=${file}`);
   }
-  // A pipe or a device cannot be replaced by renaming, so it is written directly.
-  const isSpecial = existsSync(path) && !statSync(path).isFile();
+  // A pipe or a device cannot be replaced by renaming, so it is written directly. On macOS,
+  // `/dev/stdout` resolves to `/dev/fd/1` even if the output is a regular file.
+  const isSpecial =
+    isDevice || path.startsWith('/dev/fd/') || (existsSync(path) && !statSync(path).isFile());
   const toPath = isSpecial ? toFile : replaceAtomically;
   const isGzip = isZipped || /\.gz$/i.test(path);
   return (produce) =>
@@ -41,6 +47,24 @@ export function exportTarget(directory: string, file?: string, isZipped = false)
 /** Returns the message of a system error without the system call and path. */
 export function reasonOf(error: unknown): string {
   return (error as Error).message.replace(/, \w+(?: '.*')?$/s, '');
+}
+
+function realPathOf(path: string): string {
+  return existsSync(path) ? realpathSync(path) : resolve(path);
+}
+
+/** Returns true if `folder` is `directory`, or is inside it. */
+function isWithin(folder: string, directory: string): boolean {
+  if (folder === directory || isSameFolder(folder, directory)) return true;
+  return dirname(folder) !== folder && isWithin(dirname(folder), directory);
+}
+
+/** Compares identities, because different paths can name one folder: Windows and macOS ignore case. */
+function isSameFolder(first: string, second: string): boolean {
+  if (!existsSync(first) || !existsSync(second)) return false;
+  const [a, b] = [first, second].map((path) => statSync(path, { bigint: true }));
+  // Some network drives have no inode numbers.
+  return a.ino !== 0n && a.ino === b.ino && a.dev === b.dev;
 }
 
 async function writeToStdout(piece: string | Uint8Array): Promise<void> {
@@ -73,13 +97,13 @@ async function replaceAtomically<T>(path: string, name: string, produce: Produce
   const unfinished = join(dirname(path), `.${basename(path)}.${process.pid}.unfinished`);
   const onSignal = (signal: NodeJS.Signals): void => {
     rmSync(unfinished, { force: true });
-    // Resend the signal, which now has its default effect.
-    process.kill(process.pid, signal);
+    // Resend the signal, which now has its default effect. Windows cannot send SIGHUP.
+    process.kill(process.pid, process.platform === 'win32' ? 'SIGTERM' : signal);
   };
   for (const signal of SIGNALS) process.once(signal, onSignal);
   try {
     const result = await toFile(unfinished, name, produce);
-    await rename(unfinished, path);
+    install(unfinished, path, name);
     return result;
   } finally {
     for (const signal of SIGNALS) process.off(signal, onSignal);
@@ -87,16 +111,30 @@ async function replaceAtomically<T>(path: string, name: string, produce: Produce
   }
 }
 
+/** Renames the finished file, and makes its new name durable. */
+function install(unfinished: string, path: string, name: string): void {
+  try {
+    retryWhileBusy(() => renameSync(unfinished, path));
+    new DiskFolder(dirname(path)).sync();
+  } catch (error) {
+    // A folder that may be written but not read cannot be opened for syncing.
+    const { code, syscall } = error as NodeJS.ErrnoException;
+    if (code !== 'EACCES' || syscall !== 'open') throw new Error(describeFailure(name, error));
+  }
+}
+
+function describeFailure(name: string, error: unknown): string {
+  return `the file cannot be written: file=${name}: ${reasonOf(error)}`;
+}
+
 async function toFile<T>(path: string, name: string, produce: Producer<T>): Promise<T> {
-  const describeFailure = (error: unknown): string =>
-    `the file cannot be written: file=${name}: ${reasonOf(error)}`;
   const file: FileHandle = await open(path, 'w').catch((error) => {
-    throw new UsageError(describeFailure(error));
+    throw new UsageError(describeFailure(name, error));
   });
   try {
     const result = await produce((piece) =>
       file.appendFile(piece).catch((error) => {
-        throw new Error(describeFailure(error));
+        throw new Error(describeFailure(name, error));
       }),
     );
     // Sync BEFORE the file replaces an older export.
