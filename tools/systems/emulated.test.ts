@@ -7,7 +7,7 @@ import { scenario, testsOn } from './system-tests.ts';
 import { emulatedSystem, Project } from './systems.ts';
 
 /** Matches the tests of the short run. */
-const SHORT = /^Windows: (?:loses|stops)|cleaned/;
+const SHORT = /^Windows: .*(?:README|console)|cleaned/;
 /** Matches the tests in which macOS differs from Linux, because they use sockets or locks. */
 const ON_MACOS = /shared store|killed|threads|tools/;
 
