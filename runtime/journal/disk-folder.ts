@@ -6,6 +6,7 @@ import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
+import { retryWhileBusy } from './busy-files.ts';
 import { copyOwnership } from './file-ownership.ts';
 import type { JournalFile, JournalFolder, ReadableFile } from './journal-folder.ts';
 import { STORE_NAME } from './store-file.ts';
@@ -49,7 +50,8 @@ export class DiskFolder implements JournalFolder {
     // Unlink instead of truncating, which would follow symlinks and affect others that have the file open.
     this.remove(name);
     // Start private: a descriptor that another user opens now would still work after the mode is set.
-    const file = this.#open(name, 'wx+', store === undefined ? 0o666 : 0o600);
+    const mode = store === undefined ? 0o666 : 0o600;
+    const file = retryWhileBusy(() => this.#open(name, 'wx+', mode), this.#platform);
     try {
       if (store !== undefined) copyOwnership(file.descriptor, store);
     } catch (error) {
@@ -60,11 +62,13 @@ export class DiskFolder implements JournalFolder {
   }
 
   rename(from: string, to: string): void {
-    this.#system.renameSync(join(this.#path, from), join(this.#path, to));
+    const rename = () => this.#system.renameSync(join(this.#path, from), join(this.#path, to));
+    retryWhileBusy(rename, this.#platform);
   }
 
   remove(name: string): void {
-    unlessMissing(() => this.#system.unlinkSync(join(this.#path, name)));
+    const unlink = () => this.#system.unlinkSync(join(this.#path, name));
+    unlessMissing(() => retryWhileBusy(unlink, this.#platform));
   }
 
   sync(): void {

@@ -39,8 +39,9 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'actors/actor-thread.ts',
   // Threads that attach at the same time retry after a delay.
   'actors/registrar.ts',
-  // Removes socket files left by a process that crashed.
+  // Checks whether a socket is closed. The other file removes stale socket files and restores deleted ones.
   'actors/local-socket.ts',
+  'actors/socket-file.ts',
   'actors/start-thread.ts',
   // Releases obsolete tables on a timer. It does not run in the simulator.
   'actors/table-registry.ts',
