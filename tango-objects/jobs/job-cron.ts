@@ -17,6 +17,13 @@ const EXPRESSION = /^\s*(@[a-z]+|[^\s:]+(\s+[^\s:]+){4,5})\s*$/i;
 /** How many parsed expressions, and how many time zones, are cached. */
 const CACHED_MAX = 64;
 
+/**
+ * The names that Intl accepts although they are not IANA zones, and that are ambiguous or obscure. For
+ * example, Intl reads BST as Bangladesh and AST as Alaska.
+ */
+const MISLEADING_ZONE =
+  /^(ACT|AET|AGT|ART|AST|BET|BST|CNT|CST|CTT|ECT|IET|IST|MIT|NET|NST|PLT|PNT|PRT|SST|VST)$/i;
+
 interface Pattern {
   readonly matchesEveryHour: boolean;
   /** Returns the first match after `time` on a clock that is always `offset` ms ahead of UTC, or Infinity. */
@@ -54,6 +61,20 @@ export function checkTimeZone(name: string, value: unknown): void {
   if (typeof value !== 'string' || !/^[a-z]/i.test(value) || !isKnownZone(value)) {
     throw invalid(name, value, "an IANA time zone, such as 'Europe/Berlin'");
   }
+}
+
+/**
+ * Throws ERR_INVALID_ARGUMENT for an abbreviation that may not mean what the caller expects. Only a new job
+ * is checked: stored and imported jobs retain their zones.
+ */
+export function checkUnambiguous(timeZone: string | undefined): void {
+  if (timeZone === undefined || !isMisleadingZone(timeZone)) return;
+  const expected = "an IANA time zone, such as 'Europe/London', not an ambiguous abbreviation";
+  throw invalid('timeZone', timeZone, expected);
+}
+
+export function isMisleadingZone(timeZone: string): boolean {
+  return MISLEADING_ZONE.test(timeZone);
 }
 
 /** Returns the first time later than `after` at which the schedule runs. */

@@ -34,6 +34,11 @@ export class JobQueue {
     this.#numberOf = numberOf;
   }
 
+  /** The highest priority, or undefined if the queue is empty. */
+  get topPriority(): number | undefined {
+    return this.#pages[0]?.priority;
+  }
+
   /** Iterates over the keys in order. The queue must not change during the iteration. */
   *keys(): Iterable<string> {
     for (const { keys } of this.#pages) yield* keys;
@@ -56,6 +61,20 @@ export class JobQueue {
       if (this.#pages[at].times[0] <= now) return this.#pages[at].keys[0];
     }
     return undefined;
+  }
+
+  /**
+   * Appends to `keys` each key that next() returns at some time: the first job of a priority, unless a job
+   * with a higher priority is due as early.
+   */
+  addContenders(keys: string[]): void {
+    let earliest = Number.POSITIVE_INFINITY;
+    for (let at = 0; at < this.#pages.length; at = this.#nextPriority(at)) {
+      const page = this.#pages[at];
+      if (page.times[0] >= earliest) continue;
+      earliest = page.times[0];
+      keys.push(page.keys[0]);
+    }
   }
 
   add(job: Queued): void {
@@ -107,6 +126,7 @@ export class JobQueue {
   /** Returns the index of the first page whose priority is lower than the priority of page `at`. */
   #nextPriority(at: number): number {
     const pages = this.#pages;
+    if (pages[at + 1]?.priority !== pages[at].priority) return at + 1;
     return countWhile(pages.length, (i) => pages[i].priority >= pages[at].priority);
   }
 }

@@ -5,11 +5,17 @@ import type { JobEntry, JobSpec } from './job-entry.ts';
 import { SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
 import { SUBMIT_FIELDS } from './job-options.ts';
 import { blankTerms, type JobTerms, readFields, repeats } from './job-terms.ts';
+import type { JobSchedule } from './job-types.ts';
 
 /** The default of `backoffMsMax`. A `backoffMs` above it is used unchanged. */
 const BACKOFF_MS_MAX = 3_600_000;
 /** Keeps the factor finite: 2 ** 1024 times a backoff of 0 is NaN. */
 const DOUBLINGS_MAX = 40;
+
+export function scheduleOf({ everyMs, cron, timeZone = DEFAULT_TIME_ZONE }: JobTerms): JobSchedule {
+  if (cron !== undefined) return { cron, timeZone };
+  return everyMs === undefined ? {} : { everyMs };
+}
 
 /** Returns the job that the operation adds. `current` is the waiting or running job with the same key. */
 export function submittedJob<T>(

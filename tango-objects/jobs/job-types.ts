@@ -1,7 +1,17 @@
 /** The options and results of the methods of TangoJobs. The options of `add` are in job-options.ts. */
 
+/** The schedule of a repeating job. A job has only the properties that apply to it. */
+export interface JobSchedule {
+  /** The interval of a job that was added with `everyMs`, in milliseconds. */
+  readonly everyMs?: number;
+  /** The expression of a job that was added with `cron`. */
+  readonly cron?: string;
+  /** The time zone of `cron`, which is `'UTC'` if the option was omitted. */
+  readonly timeZone?: string;
+}
+
 /** A job, as {@link TangoJobs.list} returns it. */
-export interface JobInfo<T> {
+export interface JobInfo<T> extends JobSchedule {
   /** The job's key. */
   readonly key: string;
   /** The data that was passed to `add`. */
@@ -24,7 +34,7 @@ export interface JobStats {
   readonly waiting: number;
   /** The number of running jobs, in all threads and processes. */
   readonly running: number;
-  /** The number of permanently failed jobs that are retained, at most 1,000. */
+  /** The number of permanently failed jobs that are retained. See {@link TangoJobs.list}. */
   readonly failed: number;
   /** The time since the earliest due time of any waiting job, in milliseconds, or 0 if no job is due. */
   readonly lateMs: number;
@@ -45,7 +55,7 @@ export interface WorkOptions {
 }
 
 /** The state of one job, as {@link TangoJobs.get} returns it. */
-export interface JobStatus {
+export interface JobStatus extends JobSchedule {
   /** `'failed'` means failed permanently. Only a job with `keepMs` is ever `'done'`. */
   readonly state: 'waiting' | 'running' | 'failed' | 'done';
   /** The number of attempts that have started and count against `retries`. See {@link Job.attempt}. */

@@ -40,6 +40,7 @@ import {
   EXPIRY_CONFLICT_KEY,
   TAKE_CONFLICT_KEY,
 } from './job-conflicts.ts';
+import { checkUnambiguous } from './job-cron.ts';
 import { jobsGrowth } from './job-growth.ts';
 import {
   ABANDON,
@@ -64,6 +65,7 @@ import {
 import { checkJob, checkKey, checkLimit, type JobLimit, type JobOptions } from './job-options.ts';
 import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
 import { applyOperation, hasEffect, type JobResult, runOfOperation } from './job-rules.ts';
+import { scheduleOf } from './job-schedule.ts';
 import { JobSweeper } from './job-sweeper.ts';
 import { JobTable } from './job-table.ts';
 import type { JobInfo, JobStats, JobStatus, WorkOptions } from './job-types.ts';
@@ -248,7 +250,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     const status = this.#table.status(key);
     if (status === undefined) return undefined;
     const { state, attempt, dueAt, progress, result, error } = status;
-    return { state, attempt, dueAt, progress, result, error };
+    const schedule = scheduleOf(this.#table.get(key)!.terms);
+    return { state, attempt, dueAt, progress, result, error, ...schedule };
   }
 
   /**
@@ -348,8 +351,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   /** @internal Like list(), but lazy. Stop iterating before the next call on this log. */
   *iterate(state: JobStatus['state']): Iterable<JobInfo<T>> {
     this.ready();
-    for (const { key, data, attempt, dueAt, error } of this.#table.list(state)) {
-      yield { key, data: forReader(data), attempt, dueAt, error };
+    for (const { key, data, attempt, dueAt, error, terms } of this.#table.list(state)) {
+      yield { key, data: forReader(data), attempt, dueAt, error, ...scheduleOf(terms) };
     }
   }
 
@@ -557,6 +560,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   #operationOf(data: T, options: JobOptions): Submit<T> {
     const checked = checkJob(options);
+    checkUnambiguous(checked.timeZone);
     return submitOperation(checked.key ?? this.#newKey(), data, Date.now(), checked);
   }
 

@@ -3,15 +3,9 @@
  * a take never reads, so a take costs O(log n) however many groups there are. The indexes depend only on
  * the entries, so they are neither saved nor undone separately.
  */
-import { hasBegun, type JobEntries, type JobEntry, stateOf } from './job-entry.ts';
-import { JobQueue, type Queued } from './job-queue.ts';
-import { repeats } from './job-terms.ts';
-
-/** The ranks of the jobs in a group, as priorities of its JobQueue. Equal ranks are in job number order. */
-const RUNNING = { priority: 3 };
-const BEGUN = { priority: 2 };
-const REPEATING = { priority: 1 };
-const ORDERED = { priority: 0 };
+import { type JobEntries, type JobEntry, stateOf } from './job-entry.ts';
+import { JobGroup } from './job-group.ts';
+import { JobQueue } from './job-queue.ts';
 
 export class WaitingJobs<T> {
   readonly #jobs: JobEntries<T>;
@@ -22,7 +16,7 @@ export class WaitingJobs<T> {
   readonly #isolated = new JobQueue(this.#numberOf);
   readonly #blocked = new JobQueue(this.#numberOf);
   /** The waiting and running jobs of each group that has any. */
-  readonly #groups = new Map<string, JobQueue>();
+  readonly #groups = new Map<string, JobGroup>();
 
   constructor(jobs: JobEntries<T>) {
     this.#jobs = jobs;
@@ -76,10 +70,12 @@ export class WaitingJobs<T> {
       return;
     }
     const group = this.#groups.get(name)!;
-    this.#changeGroup(group, () => {
-      group.delete(memberOf(job));
-      if (job.worker === undefined) this.#blocked.delete(job);
-    });
+    group.delete(job);
+    if (group.offered.includes(job.key)) {
+      this.#queueOf(job).delete(job);
+      group.offered = group.offered.filter((key) => key !== job.key);
+    } else if (job.worker === undefined) this.#blocked.delete(job);
+    this.#offerCandidates(group);
     if (group.size === 0) this.#groups.delete(name);
   }
 
@@ -90,39 +86,28 @@ export class WaitingJobs<T> {
       if (stateOf(job) === 'waiting') this.#queueOf(job).add(job);
       return;
     }
-    const group = this.#groups.get(name) ?? new JobQueue(this.#numberOf);
+    const group = this.#groups.get(name) ?? new JobGroup(this.#numberOf);
     this.#groups.set(name, group);
-    this.#changeGroup(group, () => {
-      group.add(memberOf(job));
-      if (job.worker === undefined) this.#blocked.add(job);
-    });
+    group.add(job);
+    if (job.worker === undefined) this.#blocked.add(job);
+    this.#offerCandidates(group);
   }
 
-  /** Calls `change` while all waiting jobs of the group are blocked. */
-  #changeGroup(group: JobQueue, change: () => void): void {
-    for (const job of this.#eligible(group)) {
-      this.#queueOf(job).delete(job);
-      this.#blocked.add(job);
-    }
-    change();
-    for (const job of this.#eligible(group)) {
+  /** Unblocks the candidates of a group, and blocks the jobs that are no longer candidates. */
+  #offerCandidates(group: JobGroup): void {
+    const former = new Set(group.offered);
+    group.offered = group.candidates();
+    for (const key of group.offered) {
+      if (former.delete(key)) continue;
+      const job = this.#jobs.get(key)!;
       this.#blocked.delete(job);
       this.#queueOf(job).add(job);
     }
-  }
-
-  /**
-   * Returns the jobs of a group that may be taken: none while a job runs, else the job that has begun, else
-   * the repeating jobs and the oldest other job.
-   */
-  #eligible(group: JobQueue): JobEntry<T>[] {
-    const jobs: JobEntry<T>[] = [];
-    for (const job of this.#entries(group)) {
-      const rank = rankOf(job);
-      if (rank !== RUNNING) jobs.push(job);
-      if (rank !== REPEATING) break;
+    for (const key of former) {
+      const job = this.#jobs.get(key)!;
+      this.#queueOf(job).delete(job);
+      this.#blocked.add(job);
     }
-    return jobs;
   }
 
   /**
@@ -142,16 +127,6 @@ export class WaitingJobs<T> {
 /** Returns the group in which the job has a place. Failed and finished jobs have none. */
 function groupOf(job: JobEntry<unknown>): string | undefined {
   return job.failure === undefined && !job.isDone ? job.terms.group : undefined;
-}
-
-function rankOf(job: JobEntry<unknown>): Queued['terms'] {
-  if (job.worker !== undefined) return RUNNING;
-  if (hasBegun(job)) return BEGUN;
-  return repeats(job.terms) ? REPEATING : ORDERED;
-}
-
-function memberOf(job: JobEntry<unknown>): Queued {
-  return { key: job.key, number: job.number, dueAt: job.number, terms: rankOf(job) };
 }
 
 /** Returns true if `job` sorts before `other` in a JobQueue. */

@@ -7,8 +7,8 @@ const CRON = 'tango-objects/jobs/job-cron';
 export const JOB_STATE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a retry does not hold its group back',
-    file: 'tango-objects/jobs/waiting-jobs',
-    edits: [['return BEGUN;', 'return REPEATING;']],
+    file: 'tango-objects/jobs/job-group',
+    edits: [['rank === BEGUN.priority', 'false']],
     seenBy: [TABLE, 'holds its group back only during a run'],
   },
   {
