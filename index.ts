@@ -70,9 +70,15 @@ export type {
 } from './tango-objects/base/change-types.ts';
 export { TangoCounter } from './tango-objects/counter/tango-counter.ts';
 export type { Job } from './tango-objects/jobs/job.ts';
-export type { JobChange } from './tango-objects/jobs/job-operation.ts';
+export type { JobChange } from './tango-objects/jobs/job-change.ts';
 export type { JobLimit, JobOptions } from './tango-objects/jobs/job-options.ts';
-export type { JobInfo, JobStats, JobStatus, WorkOptions } from './tango-objects/jobs/job-types.ts';
+export type {
+  JobInfo,
+  JobSchedule,
+  JobStats,
+  JobStatus,
+  WorkOptions,
+} from './tango-objects/jobs/job-types.ts';
 export { TangoJobs } from './tango-objects/jobs/tango-jobs.ts';
 export { type LedgerEntriesOptions, TangoLedgers } from './tango-objects/ledgers/tango-ledgers.ts';
 export { TangoList } from './tango-objects/list/tango-list.ts';

@@ -239,7 +239,7 @@ class NewObjects {
   readonly #started = new Map<string, StartedObject>();
   #pending: Promise<unknown>[] = [];
   #pendingLength = 0;
-  /** The number of map entries skipped because they had expired. */
+  /** The number of map entries and finished jobs skipped because they had expired. */
   #expired = 0;
   /**
    * For an export written by tangolog: how many lines have times that do not look like milliseconds, and
@@ -299,6 +299,7 @@ class NewObjects {
     for (const [name, { object, line }] of this.#started) {
       try {
         withLineNumber(line, () => object.end?.());
+        for (const note of object.notes?.() ?? []) notes.push(`${show(name)}: ${note}`);
       } catch (error) {
         if (!isPartial) throw error;
         notes.push(`${show(name)} is incomplete and was skipped`);

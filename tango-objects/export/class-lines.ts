@@ -28,6 +28,8 @@ export interface ObjectImporter {
   importLine(fields: Fields, nowMs: number): unknown;
   /** Called after the object's last line. */
   end?(): void;
+  /** Returns messages about lines that were left out or may not mean what they seem to. Called after end(). */
+  notes?(): string[];
 }
 
 /** Provides the state of objects at one log position. */

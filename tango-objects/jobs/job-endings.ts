@@ -5,17 +5,24 @@
  */
 import { nextOccurrence } from './job-cron.ts';
 import type { JobEntry } from './job-entry.ts';
+import { errorText } from './job-failure.ts';
 import {
   ABANDON,
   COMPLETE,
   type Decisions,
+  type NextAt,
   type Operation,
   RECOVER,
   RECOVER_BATCH_SIZE,
   REJECT,
 } from './job-operation.ts';
 import { runOf } from './job-rules.ts';
+import { nextRunAt } from './job-schedule.ts';
 import type { JobTable } from './job-table.ts';
+import { type JobTerms, trimmed } from './job-terms.ts';
+
+/** The maximum length of the cause in the error of a job that cannot be scheduled. */
+const CAUSE_LENGTH_MAX = 200;
 
 /** Finishes a job. The result is logged only if the job has `keepMs`. */
 export function completeOperation<T>(
@@ -68,14 +75,28 @@ function decisionsOf(job: JobEntry<unknown>, now: number, random: () => number):
   return trimmed([nextAtOf(job, now), job.terms.jitter ? random() : undefined]);
 }
 
-/** The occurrence is later than `plannedAt`, so a clock that is behind cannot repeat a run. */
-function nextAtOf({ terms, plannedAt }: JobEntry<unknown>, now: number): number | undefined {
-  if (terms.cron === undefined) return undefined;
-  return nextOccurrence(terms.cron, terms.timeZone, Math.max(now, plannedAt));
+/** Returns the run that follows a cron job's attempt, or the reason why this thread cannot compute it. */
+export function nextAtOf(job: JobEntry<unknown>, now: number): NextAt {
+  return withCalendar(job.terms, (after) => nextRunAt(job, now, after));
 }
 
-/** Removes undefined elements from the end, so that unused options take no space in the log. */
-function trimmed<const List extends unknown[]>(list: List): List {
-  while (list.length > 0 && list.at(-1) === undefined) list.pop();
-  return list;
+/** Returns a cron job's first occurrence after `time`, or the reason why this thread cannot compute it. */
+export function occurrenceAfter(terms: JobTerms, time: number): NextAt {
+  return withCalendar(terms, (after) => after(time));
+}
+
+/**
+ * The thread that added the job could evaluate its schedule, but this thread may lack the time zone or the
+ * parser, or have other versions of them.
+ */
+function withCalendar(
+  { cron, timeZone }: JobTerms,
+  compute: (after: (time: number) => number) => number,
+): NextAt {
+  if (cron === undefined) return undefined;
+  try {
+    return compute((time) => nextOccurrence(cron, timeZone, time));
+  } catch (error) {
+    return `the next run cannot be scheduled: ${errorText(error).slice(0, CAUSE_LENGTH_MAX)}`;
+  }
 }

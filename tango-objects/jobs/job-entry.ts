@@ -9,6 +9,7 @@
  *   run       One occurrence of a job, with all its attempts. (The type `Run` identifies a single attempt.)
  *   release   To requeue a running job without counting its attempt.
  *   terms     The options that are stored with a job. They are unrelated to a session's `term`.
+ *   timing    What a job records about the clock that set its times. See job-timing.ts.
  *   isolated  Suspected of crashing its thread, and therefore run apart from ordinary jobs.
  *   shared    A shared crash interrupts several jobs, so it is unknown which of them caused it.
  */
@@ -29,16 +30,31 @@ export interface JobSpec<T> {
   readonly dueAt: number;
   /** The job number that is reserved for a successor in a group, which is its place in the group's order. */
   readonly place?: number | undefined;
+  /** Undefined for a job that does not depend on the clock, that has ended, or that format 2 has written. */
+  readonly timing?: Timing | undefined;
+}
+
+export interface Timing {
+  /** The time at which `dueAt` was set or, while a repeating job runs, at which its attempt started. */
+  readonly setAt: number;
+  /** True if a planned run of this schedule has happened. */
+  readonly hasRun?: boolean | undefined;
+  /** True if runNow() has caused the current run, which the planned run follows. */
+  readonly isExtra?: boolean | undefined;
+  /** The times that the job had before it was moved for a clock that was set back. */
+  readonly original?: Readonly<Record<'dueAt' | 'plannedAt' | 'setAt', number>> | undefined;
 }
 
 export type JobState = 'waiting' | 'running' | 'failed' | 'done';
 
-/** The result of a job with `keepMs`. */
+/** The outcome of a job with `keepMs`. */
 export interface KeptResult {
   readonly result: Stored<unknown>;
   readonly expiresAt: number;
   /** Set from finish() until the function returns: the number of the finished job, and its thread. */
   readonly pending: { readonly number: number; readonly thread: number } | undefined;
+  /** True if the outcome is a failure. The limit on failed jobs then spares the job until `expiresAt`. */
+  readonly isFailure?: boolean | undefined;
 }
 
 /** The state of a job that is suspected of crashing its thread, and therefore runs alone if possible. */
@@ -86,16 +102,26 @@ export function stateOf({ worker, failure, isDone }: JobEntry<unknown>): JobStat
   return isDone ? 'done' : 'waiting';
 }
 
+/** Returns true for a cron job that is listed as failed because its next run could not be computed. */
+export function isUnscheduled({ failure, timing }: JobEntry<unknown>): boolean {
+  return failure !== undefined && timing !== undefined;
+}
+
 /** Returns true if an attempt of the job's current run has started. */
 export function hasBegun({ attempt, wasReleased }: JobEntry<unknown>): boolean {
   return attempt > 0 || wasReleased;
+}
+
+/** Returns true if a waiting job is due at its planned time, rather than for a retry or an extra run. */
+export function awaitsPlannedRun(job: JobEntry<unknown>): boolean {
+  return !hasBegun(job) && job.dueAt === job.plannedAt && !job.timing?.isExtra;
 }
 
 /** Returns the entry of a job that has never been taken. */
 export function newJob<T>(
   key: string,
   number: number,
-  { data, terms, dueAt }: JobSpec<T>,
+  { data, terms, dueAt, timing }: JobSpec<T>,
 ): JobEntry<T> {
   return {
     key,
@@ -111,6 +137,7 @@ export function newJob<T>(
     failure: undefined,
     wasReleased: false,
     isolation: undefined,
+    timing,
   };
 }
 
@@ -123,14 +150,16 @@ const NUMBER_MAX = 2 ** 53 / TERMS_MAX;
 /** The `version` of a row whose value is a JobEntry object. */
 const UNPACKED = -1;
 
-/** The value of a packed job in a group. There may be many groups, so the indexed terms omit the group. */
-class GroupedData {
+/** The value of a packed job with a group or a timing. These vary widely, so the indexed terms omit them. */
+class AnnotatedData {
   readonly data: unknown;
-  readonly group: string;
+  readonly group: string | undefined;
+  readonly timing: Timing | undefined;
 
-  constructor(data: unknown, group: string) {
+  constructor({ data, terms, timing }: JobSpec<unknown>) {
     this.data = data;
-    this.group = group;
+    this.group = terms.group;
+    this.timing = timing;
   }
 }
 
@@ -185,7 +214,7 @@ export class JobEntries<T> {
     const { group } = job.terms;
     const terms = group === undefined ? job.terms : { ...job.terms, group: undefined };
     const index = isNew && job.number < NUMBER_MAX ? this.#indexOf(terms) : undefined;
-    const value = group === undefined ? job.data : new GroupedData(job.data, group);
+    const value = (group ?? job.timing) === undefined ? job.data : new AnnotatedData(job);
     if (index === undefined) this.#rows.set(job.key, job, UNPACKED);
     else this.#rows.set(job.key, value, job.number * TERMS_MAX + index, job.dueAt);
   }
@@ -205,11 +234,13 @@ export class JobEntries<T> {
   #entryOf(key: string, value: unknown, version: number, dueAt: number): JobEntry<T> {
     if (version === UNPACKED) return value as JobEntry<T>;
     const terms = this.#terms[version % TERMS_MAX];
-    const spec =
-      value instanceof GroupedData
-        ? { data: value.data, terms: { ...terms, group: value.group }, dueAt }
-        : { data: value, terms, dueAt };
-    return newJob(key, Math.floor(version / TERMS_MAX), spec as JobSpec<T>);
+    const number = Math.floor(version / TERMS_MAX);
+    if (!(value instanceof AnnotatedData)) {
+      return newJob(key, number, { data: value, terms, dueAt } as JobSpec<T>);
+    }
+    const { data, group, timing } = value;
+    const spec = { data, terms: group === undefined ? terms : { ...terms, group }, dueAt, timing };
+    return newJob(key, number, spec as JobSpec<T>);
   }
 
   /** Returns the index of these terms, adding them if they are new, or undefined if they get no index. */

@@ -1,6 +1,6 @@
 /**
- * How the operations of a TangoJobs change the size of its state. Only an add and a progress report can hit
- * the data limit: a job must always be able to end.
+ * How the operations of a TangoJobs change the size of its state. Only an add, a progress report and a large
+ * result or error can hit the data limit: a job must always be able to end (job-overflow.ts).
  */
 import {
   ALWAYS_ALLOWED,
@@ -10,17 +10,22 @@ import {
 import { contentOf } from '../base/stored-value.ts';
 import { type JobEntry, newJob } from './job-entry.ts';
 import {
+  ABANDON,
   ADD,
   COMPLETE,
-  checkOperation,
   DELETE,
   EXPIRE,
+  LATE_ERROR,
   type Operation,
   PROGRESS,
+  REJECT,
+  readOperation,
+  SET_RESULT,
   SUBMIT,
   type Submit,
 } from './job-operation.ts';
-import { entryAfter, expiredJobs } from './job-results.ts';
+import { hasLargeOutcome, outcomeOf } from './job-overflow.ts';
+import { awaitingJob, entryAfter, expiredJobs } from './job-results.ts';
 import { runOfOperation } from './job-rules.ts';
 import { submittedJob, withSuccessor } from './job-schedule.ts';
 import { encodeJob } from './job-state.ts';
@@ -30,8 +35,8 @@ import type { JobTable } from './job-table.ts';
  * Estimates how many bytes `operation` adds to the encoded state. The result is negative if the operation
  * frees space, or if it is exempt from the data limit (ALWAYS_ALLOWED).
  */
-export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): number {
-  checkOperation(operation);
+export function jobsGrowth<T>(table: JobTable<T>, stored: Operation<T>): number {
+  const operation = readOperation<T>(stored);
   switch (operation[0]) {
     case SUBMIT:
       return submitGrowth(table, operation);
@@ -49,7 +54,21 @@ export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): numb
       if (job === undefined) return ALWAYS_ALLOWED;
       const after = entryAfter(job, operation, (key, spec) => newJob(key, job.number, spec));
       const remaining = after === undefined ? 0 : jobSize(after);
-      return Math.min(remaining - jobSize(job), ALWAYS_ALLOWED);
+      return endingGrowth(operation, remaining - jobSize(job));
+    }
+    case SET_RESULT:
+      if (awaitingJob(table, runOfOperation(operation)) === undefined) return ALWAYS_ALLOWED;
+      return endingGrowth(operation, overwriteGrowth(undefined, outcomeOf(operation)));
+    case REJECT:
+    case ABANDON: {
+      const job = table.runningJob(runOfOperation(operation));
+      if (job === undefined) return ALWAYS_ALLOWED;
+      return endingGrowth(operation, overwriteGrowth(job.error, outcomeOf(operation)));
+    }
+    case LATE_ERROR: {
+      const [, key, data, , , error] = operation;
+      const job = table.get(key);
+      return endingGrowth(operation, overwriteGrowth(job?.error, job ? error : [key, data, error]));
     }
     case PROGRESS: {
       const job = table.runningJob(runOfOperation(operation));
@@ -66,6 +85,10 @@ export function jobsGrowth<T>(table: JobTable<T>, operation: Operation<T>): numb
     default:
       return ALWAYS_ALLOWED;
   }
+}
+
+function endingGrowth<T>(operation: Operation<T>, bytes: number): number {
+  return bytes > 0 && hasLargeOutcome(operation) ? bytes : Math.min(bytes, ALWAYS_ALLOWED);
 }
 
 function submitGrowth<T>(table: JobTable<T>, operation: Submit<T>): number {

@@ -15,12 +15,16 @@
 import {
   checkFields,
   countOf,
+  EXPIRED,
   type Fields,
   LineError,
+  type ObjectImporter,
   timeOf,
   type ViewLines,
 } from '../export/class-lines.ts';
+import { isMisleadingZone } from './job-cron.ts';
 import { checkJob, checkKey, checkLimit, FIELD_NAMES, type JobLimit } from './job-options.ts';
+import { FAILED_MAX } from './job-table.ts';
 import { blankTerms, repeats } from './job-terms.ts';
 import type { SavedEntry, SavedJob, SavedQueue, SavedSpec } from './saved-jobs.ts';
 import type { TangoJobs } from './tango-jobs.ts';
@@ -45,9 +49,23 @@ export const jobLines: ViewLines<TangoJobs> = {
   *lines(jobs) {
     for (const job of jobs.saved()) yield lineOf(job);
   },
-  createImporter: (jobs) => ({
-    importLine(fields) {
+  createImporter: importerOf,
+};
+
+function importerOf(jobs: TangoJobs): ObjectImporter {
+  let [failedLines, queueLines] = [0, 0];
+  const misleadingZones = new Set<string>();
+  return {
+    importLine(fields, nowMs) {
       const saved = savedOf(fields);
+      if ('queue' in saved) queueLines++;
+      if ('key' in saved) {
+        if (saved.isDone && saved.kept!.expiresAt <= nowMs) return EXPIRED;
+        if (saved.isFailed) failedLines++;
+        for (const zone of [saved.terms.timeZone, saved.next?.terms.timeZone]) {
+          if (zone !== undefined && isMisleadingZone(zone)) misleadingZones.add(zone);
+        }
+      }
       if (jobs.put(saved)) return;
       throw new LineError(
         'key' in saved
@@ -55,8 +73,22 @@ export const jobLines: ViewLines<TangoJobs> = {
           : 'no earlier job with this key has "next"',
       );
     },
-  }),
-};
+    notes() {
+      const notes = Array.from(misleadingZones, (zone) => {
+        return `the time zone ${zone} is ambiguous, and may not be the zone that you mean`;
+      });
+      const omitted = failedLines - jobs.stats().failed;
+      if (omitted > 0) {
+        const [count, total, max] = [omitted, failedLines, FAILED_MAX].map((number) =>
+          number.toLocaleString('en-US'),
+        );
+        notes.push(`left out ${count} of ${total} failed jobs: a queue retains the last ${max}`);
+      }
+      if (queueLines > 1) notes.push(`only the last of ${queueLines} "queue" lines was used`);
+      return notes;
+    },
+  };
+}
 
 function lineOf(saved: SavedJob<unknown>): Fields {
   if ('key' in saved) return fieldsOf(saved);

@@ -3,8 +3,8 @@
  * the operation. The meaning of a code never changes: new behaviour gets a new code, and the old code is
  * still replayed (format-1-rules.ts).
  *
- * In this folder, "format 1" means the encoding of jobs in stores that are labelled format 1. The current
- * encoding is "format 2". See docs/reference/format.md.
+ * In this folder, "format 1" means the encoding of jobs in stores that are labelled format 1. See
+ * docs/reference/format.md.
  */
 import { type UnknownFormatError, unknownFormat } from '../../common/unknown-format.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
@@ -24,15 +24,9 @@ export const END_WORKER = 6;
 /** Written by drain(): the threads in a range of incarnations, which is one process, take no more jobs. */
 export const PAUSE = 7;
 
-// Format 2.
-/** Adds a job. For a cron job, `delayMs` is the time until the first occurrence. */
-export const SUBMIT = 8;
+// Format 2. Its other codes are in FORMAT_2_CODES.
 /** Like TAKE, which takes the next due ordinary job, but for an isolated job. */
 export const TAKE_ISOLATED = 9;
-/** Finishes a job. */
-export const COMPLETE = 10;
-/** Records a failed attempt. */
-export const REJECT = 11;
 /** Requeues a job without counting its attempt. */
 export const RELEASE = 12;
 /** Records an error that was thrown after finish(). */
@@ -43,18 +37,10 @@ export const FLAG_THREADS = 14;
 export const STOP_THREADS = 15;
 /** Releases the jobs of the writing thread, which is closing the log, and removes its flags. */
 export const LEAVE = 16;
-/** Retries, releases or fails the jobs of a dead thread. */
-export const RECOVER = 17;
 /** Removes a ThreadFlag. */
 export const UNFLAG_THREADS = 18;
-/** Fails a running job permanently, whatever retries it has left. */
-export const ABANDON = 19;
-/** Requeues a running job for a later time without counting its attempt. */
-export const POSTPONE = 20;
 /** Sets the progress of a running job. */
 export const PROGRESS = 21;
-/** Makes a waiting or failed job due. */
-export const RUN_NOW = 22;
 /** Replaces the limits of the queue. */
 export const LIMIT = 23;
 /** Pauses or resumes the whole queue. Unrelated to PAUSE. */
@@ -67,6 +53,38 @@ export const SET_RESULT = 26;
 // Format 3.
 /** Moves the time at which an attempt counts against the rate limit. See start-permit.ts. */
 export const MOVE_START = 27;
+/** Adds a job. For a cron job, `delayMs` is the time until the first occurrence. */
+export const SUBMIT = 28;
+/** Finishes a job. */
+export const COMPLETE = 29;
+/** Records a failed attempt. */
+export const REJECT = 30;
+/** Retries, releases or fails the jobs of a dead thread. */
+export const RECOVER = 31;
+/** Fails a running job permanently, whatever retries it has left. */
+export const ABANDON = 32;
+/** Requeues a running job for a later time without counting its attempt. */
+export const POSTPONE = 33;
+/** Makes a waiting or failed job due. */
+export const RUN_NOW = 34;
+/** Moves a waiting job for a clock that was set back, or resumes a cron job that could not be scheduled. */
+export const RESCHEDULE = 35;
+/** Moves the starts that count against the rate limit back to `now`, if they are later. */
+export const REWIND_STARTS = 36;
+
+/**
+ * The codes that only format 2 wrote, each with the code that has replaced it. Both have the same fields and
+ * rules, but the old code gives a job no timing: see job-timing.ts.
+ */
+const FORMAT_2_CODES: Readonly<Record<number, Operation<unknown>[0] | undefined>> = {
+  8: SUBMIT,
+  10: COMPLETE,
+  11: REJECT,
+  17: RECOVER,
+  19: ABANDON,
+  20: POSTPONE,
+  22: RUN_NOW,
+};
 
 export const EXPIRE_BATCH_SIZE = 1024;
 
@@ -106,9 +124,16 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [EXPIRE]: 2,
   [SET_RESULT]: 6,
   [MOVE_START]: 5,
+  [RESCHEDULE]: 5,
+  [REWIND_STARTS]: 2,
 };
 
-const OPERATIONS = new OperationTable('jobs', OPERATION_LENGTHS);
+const OPERATIONS = new OperationTable('jobs', {
+  ...OPERATION_LENGTHS,
+  ...Object.fromEntries(
+    Object.entries(FORMAT_2_CODES).map(([old, code]) => [old, OPERATION_LENGTHS[code!]]),
+  ),
+});
 
 /** Bits that record what the log knows about a thread, until the thread's exit is recorded. */
 export const ThreadFlag = {
@@ -160,17 +185,20 @@ export type LateError<T> = readonly [
   error: string,
 ];
 
+/** The next run of a cron job, or the reason why the writing thread could not compute it. */
+export type NextAt = number | string | undefined;
+
 /**
  * What the writing thread decides when an attempt ends: the next occurrence of a cron job, and the random
  * number from 0 to 1 for a job with `jitter`. See job-endings.ts.
  */
-export type Decisions = readonly [nextAt?: number | undefined, random?: number | undefined];
+export type Decisions = readonly [nextAt?: NextAt, random?: number | undefined];
 
 export type Complete = readonly [
   typeof COMPLETE,
   ...run: Run,
   now: number,
-  nextAt?: number | undefined,
+  nextAt?: NextAt,
   result?: unknown,
   isResultPending?: boolean | undefined,
 ];
@@ -207,7 +235,7 @@ export type Operation<T> =
   | Complete
   | readonly [typeof RELEASE, ...run: Run, now: number]
   | readonly [typeof REJECT, ...run: Run, now: number, error: string, ...Decisions]
-  | readonly [typeof ABANDON, ...run: Run, now: number, error: string, nextAt?: number | undefined]
+  | readonly [typeof ABANDON, ...run: Run, now: number, error: string, nextAt?: NextAt]
   | readonly [typeof POSTPONE, ...run: Run, now: number, delayMs: number]
   | readonly [typeof PROGRESS, ...run: Run, progress: unknown]
   | readonly [typeof SET_RESULT, ...run: Run, result: unknown]
@@ -220,6 +248,14 @@ export type Operation<T> =
     ]
   | readonly [typeof SET_PAUSED, isPaused: boolean]
   | readonly [typeof EXPIRE, now: number]
+  | readonly [
+      typeof RESCHEDULE,
+      key: string,
+      setAt: number,
+      now: number,
+      nextAt: number | undefined,
+    ]
+  | readonly [typeof REWIND_STARTS, now: number]
   | LateError<T>
   | MoveStart
   | readonly [
@@ -230,44 +266,6 @@ export type Operation<T> =
   | readonly [typeof STOP_THREADS, threads: readonly number[], now: number]
   | readonly [typeof LEAVE, thread: number, now: number]
   | Recover;
-
-/**
- * A change to a jobs object, as `tango.changes()` reports it. An operation that reached the log is reported
- * even if it had no effect there. The first property names the kind of change:
- *
- *  - `add`, `finish`, `fail`, `delete`: the key of the job that was added, was finished, had a failed
- *    attempt, or was deleted. `fail` also reports an error that was thrown after `job.finish()`.
- *  - `postpone`, `progress`, `runNow`: the key of the job for which `retryIn`, `progress` or `runNow` was
- *    called.
- *  - `result`: the key of a job whose function returned after `job.finish()`.
- *  - `limit`, `paused`: the queue got new limits, or was paused or resumed.
- *  - `expire`: finished jobs whose `keepMs` had passed at this time were removed.
- *  - `take`: a thread asked for the next job.
- *  - `giveBack`: the keys of jobs whose attempts were interrupted by an orderly stop or a crash.
- *  - `pause`: a process called `drain()`.
- *  - `stop`: threads that have stopped. Their running jobs are waiting again.
- *  - `threads`: threads whose bookkeeping has changed. No job is affected.
- */
-export type JobChange<T = unknown> =
-  | { readonly add: string; readonly data: T }
-  | { readonly take: true }
-  /** `value` is the result of a job with `keepMs`. */
-  | { readonly finish: string; readonly value?: unknown }
-  | { readonly fail: string; readonly error: string }
-  | { readonly giveBack: readonly string[] }
-  | { readonly delete: string }
-  | { readonly postpone: string; readonly delayMs: number }
-  | { readonly progress: string; readonly value: unknown }
-  | { readonly result: string; readonly value: unknown }
-  | { readonly runNow: string }
-  | { readonly limit: JobLimit }
-  | { readonly paused: boolean }
-  | { readonly expire: number }
-  | { readonly pause: true }
-  /** These threads have stopped, and their running jobs are waiting again. */
-  | { readonly stop: readonly number[] }
-  /** Bookkeeping about these threads that changes no job. */
-  | { readonly threads: readonly number[] };
 
 /** Builds the operation that adds a job. */
 export function submitOperation<T>(
@@ -284,74 +282,26 @@ export function submitOperation<T>(
   return operation;
 }
 
+export function limitOf(operation: Extract<Operation<unknown>, { 0: typeof LIMIT }>): JobLimit {
+  return { concurrency: operation[1], max: operation[2], perMs: operation[3] };
+}
+
 /** Builds the operation that sets limits. Call checkLimit() first. */
 export function limitOperation({ concurrency, max, perMs }: JobLimit): Operation<never> {
   return [LIMIT, concurrency, max, perMs];
 }
 
-/** Converts a stored operation to a JobChange. Throws ERR_UNSUPPORTED for an unknown operation. */
-export function describeJobs(change: unknown): JobChange {
-  checkOperation(change);
-  switch (change[0]) {
-    case ADD:
-    case SUBMIT:
-      return { add: change[1], data: change[2] };
-    case TAKE:
-    case TAKE_ISOLATED:
-      return { take: true };
-    case FINISH:
-      return { finish: change[1] };
-    case COMPLETE:
-      return change[7] === undefined
-        ? { finish: change[1] }
-        : { finish: change[1], value: change[7] };
-    case POSTPONE:
-      return { postpone: change[1], delayMs: change[6] };
-    case PROGRESS:
-      return { progress: change[1], value: change[5] };
-    case SET_RESULT:
-      return { result: change[1], value: change[5] };
-    case RUN_NOW:
-      return { runNow: change[1] };
-    case LIMIT:
-      return { limit: { concurrency: change[1], max: change[2], perMs: change[3] } };
-    case SET_PAUSED:
-      return { paused: change[1] };
-    case EXPIRE:
-      return { expire: change[1] };
-    case FAIL:
-    case LATE_ERROR:
-      return { fail: change[1], error: change[5] };
-    case REJECT:
-    case ABANDON:
-      return { fail: change[1], error: change[6] };
-    case GIVE_BACK:
-    case RELEASE:
-      return { giveBack: [change[1]] };
-    case DELETE:
-      return { delete: change[1] };
-    case END_WORKER:
-    case RECOVER:
-      return { giveBack: change[3] };
-    case PAUSE:
-      return { pause: true };
-    case FLAG_THREADS:
-    case UNFLAG_THREADS:
-      return { threads: change[1] };
-    case MOVE_START:
-      return { threads: [change[1]] };
-    case STOP_THREADS:
-      return { stop: change[1] };
-    case LEAVE:
-      return { stop: [change[1]] };
-  }
-}
-
-/** Throws ERR_UNSUPPORTED for an unknown operation. The message contains no application data. */
-export function checkOperation(operation: unknown): asserts operation is Operation<unknown> {
-  OPERATIONS.check(operation);
-  const [code, , flags] = operation as Operation<unknown>;
+/**
+ * Returns a stored operation or, if its code is in FORMAT_2_CODES, a copy with the current code. Throws
+ * ERR_UNSUPPORTED for an unknown operation. The message contains no application data.
+ */
+export function readOperation<T>(stored: unknown): Operation<T> {
+  OPERATIONS.check(stored);
+  const operation = stored as Operation<T>;
+  const [code, , flags] = operation;
   if (code === FLAG_THREADS || code === UNFLAG_THREADS) checkFlags('operation', flags);
+  const current = FORMAT_2_CODES[code];
+  return current === undefined ? operation : ([current, ...operation.slice(1)] as never);
 }
 
 /** Throws ERR_UNSUPPORTED unless `flags` is a combination of known thread flags. */

@@ -1,4 +1,4 @@
-/** The rules for the results that jobs with `keepMs` retain. */
+/** The rules for the results and failures that jobs with `keepMs` retain. */
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { toStored } from '../base/stored-value.ts';
 import { type JobEntry, type KeptResult, removalTimeOf } from './job-entry.ts';
@@ -25,7 +25,8 @@ export function entryAfter<T>(
     return kept && repeats(job.terms) && repeats(next.terms) ? { ...following, kept } : following;
   }
   if (kept === undefined) return undefined;
-  return { ...job, worker: undefined, error: undefined, isolation: undefined, isDone: true, kept };
+  const ended = { worker: undefined, error: undefined, isolation: undefined, timing: undefined };
+  return { ...job, ...ended, isDone: true, kept };
 }
 
 /** Returns the job that awaits the result of this attempt, if any. */
@@ -60,13 +61,22 @@ export function expiredJobs<T>(table: JobTable<T>, now: number): JobEntry<T>[] {
 }
 
 export function expire<T>(table: JobTable<T>, now: number): void {
-  for (const job of expiredJobs(table, now)) {
+  const jobs = expiredJobs(table, now);
+  for (const job of jobs) {
     if (job.isDone) table.delete(job.key);
     else table.set({ ...job, kept: undefined });
   }
+  if (jobs.some(({ kept }) => kept?.isFailure)) table.limitFailed();
 }
 
-function keptResult<T>(job: JobEntry<T>, operation: Complete): KeptResult | undefined {
+/** Returns the `kept` of a job that fails permanently at `now`. */
+export function keptFailure<T>(job: JobEntry<T>, now: number): KeptResult | undefined {
+  const { keepMs } = job.terms;
+  if (keepMs === undefined || job.timing === undefined) return job.kept;
+  return { result: undefined, expiresAt: now + keepMs, pending: undefined, isFailure: true };
+}
+
+export function keptResult<T>(job: JobEntry<T>, operation: Complete): KeptResult | undefined {
   const { keepMs } = job.terms;
   if (keepMs === undefined) return undefined;
   const [, , number, , worker, now, , result, isPending] = operation;

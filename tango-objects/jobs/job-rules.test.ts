@@ -2,10 +2,10 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/testing/simulation/random.ts';
 import { firstSessionOf } from '../../runtime/objects/sessions/own-session.ts';
+import { describeJobs } from './job-change.ts';
 import type { JobEntry } from './job-entry.ts';
 import {
   COMPLETE,
-  describeJobs,
   FLAG_THREADS,
   LATE_ERROR,
   LEAVE,
@@ -662,7 +662,8 @@ table('rejects an unknown element of a checkpoint', () => {
     { flags: [1, 32] },
     [...job, [...own, ...fields, 'unknown']],
     [...job, own, [...own.slice(0, -1), ...fields, 'unknown']],
-    [...job, own, undefined, true, 0, false, Array(8).fill(0)],
+    [...job, own, undefined, true, 0, false, Array(11).fill(0)],
+    [...job, own, undefined, true, 0, false, [...Array(8).fill(undefined), Array(7).fill(0)]],
     { queue: Array(7).fill(0) },
     [...job, own, undefined, 'paused'],
     [...job, own, undefined, true, 'group'],

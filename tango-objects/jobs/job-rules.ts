@@ -9,13 +9,12 @@
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { toStored } from '../base/stored-value.ts';
 import { applyFormat1 } from './format-1-rules.ts';
-import { hasBegun, type JobEntry, type JobSpec, NEW_ISOLATION } from './job-entry.ts';
+import { isUnscheduled, type JobEntry, type JobSpec, NEW_ISOLATION } from './job-entry.ts';
 import { retriesLeftOf } from './job-failure.ts';
 import {
   ABANDON,
   COMPLETE,
   type Complete,
-  checkOperation,
   DELETE,
   type Decisions,
   EXPIRE,
@@ -24,7 +23,9 @@ import {
   type LateError,
   LEAVE,
   LIMIT,
+  limitOf,
   MOVE_START,
+  type NextAt,
   type Operation,
   PAUSE,
   POSTPONE,
@@ -32,9 +33,12 @@ import {
   RECOVER,
   REJECT,
   RELEASE,
+  RESCHEDULE,
+  REWIND_STARTS,
   type Recover,
   RUN_NOW,
   type Run,
+  readOperation,
   SET_PAUSED,
   SET_RESULT,
   STOP_THREADS,
@@ -45,26 +49,36 @@ import {
   ThreadFlag,
   UNFLAG_THREADS,
 } from './job-operation.ts';
-import type { JobLimit } from './job-options.ts';
-import { awaitingJob, entryAfter, expire, settleAll, settled } from './job-results.ts';
 import {
-  backoffOf,
+  awaitingJob,
+  entryAfter,
+  expire,
+  keptFailure,
+  keptResult,
+  settleAll,
+  settled,
+} from './job-results.ts';
+import {
   dueNow,
   followingJob,
   mergeSuccessor,
-  replaceWaitingJob,
+  resubmitted,
+  retryTimeOf,
   submittedJob,
   withSuccessor,
 } from './job-schedule.ts';
 import type { JobTable } from './job-table.ts';
 import { blankTerms, repeats } from './job-terms.ts';
-import { isSameLimit, withLimit, withStart } from './queue-state.ts';
+import { movedBack, restored, timed, timingAt } from './job-timing.ts';
+import { recentStarts, withLimit, withStart } from './queue-state.ts';
 import { moveStart } from './start-permit.ts';
 
 /** The stored error of an attempt that crashed. crash() also uses it to recognize a second crash in a row. */
 export const THREAD_ENDED = 'the thread that ran it has ended';
 /** An isolated job that had to start beside other jobs fails permanently after this many shared crashes. */
 const SHARED_CRASHES_MAX = 5;
+/** A take gives up after it has restored the times of this many jobs. The thread then takes again. */
+const RESTORED_MAX = 256;
 
 type OperationOf<T, Code> = Extract<Operation<T>, { readonly 0: Code }>;
 /** The operations that apply to a running attempt. */
@@ -89,8 +103,9 @@ export interface CrashedAttempt<T> {
 export type JobResult<T> = JobEntry<T> | CrashedAttempt<T>[] | boolean | undefined;
 
 /** Throws ERR_UNSUPPORTED for an unknown operation, and changes nothing in that case. */
-export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): JobResult<T> {
-  checkOperation(operation);
+export function applyOperation<T>(table: JobTable<T>, stored: Operation<T>): JobResult<T> {
+  const operation = readOperation<T>(stored);
+  const isTimed = operation === stored;
   switch (operation[0]) {
     case TAKE:
     case TAKE_ISOLATED:
@@ -102,7 +117,7 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
     case POSTPONE:
     case PROGRESS: {
       const job = table.runningJob(runOfOperation(operation));
-      if (job !== undefined) applyToAttempt(table, job, operation);
+      if (job !== undefined) applyToAttempt(table, job, operation, isTimed);
       return job !== undefined;
     }
     case SET_RESULT: {
@@ -111,7 +126,14 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
       return job !== undefined;
     }
     case RUN_NOW:
-      return runNow(table, operation[1], operation[2]);
+      return runNow(table, operation[1], operation[2], isTimed);
+    case RESCHEDULE:
+      return void reschedule(table, operation);
+    case REWIND_STARTS: {
+      const starts = recentStarts(table.queue).map((time) => Math.min(time, operation[1]));
+      table.queue = withLimit(table.queue, table.limit, starts);
+      return undefined;
+    }
     case LIMIT:
       table.queue = withLimit(table.queue, limitOf(operation));
       return undefined;
@@ -125,9 +147,9 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
     case DELETE:
       return table.delete(operation[1]);
     case RECOVER:
-      return recover(table, operation);
+      return recover(table, operation, isTimed);
     case SUBMIT:
-      return void submit(table, operation);
+      return void submit(table, operation, isTimed);
     case LATE_ERROR:
       return void recordLateError(table, operation);
     case PAUSE:
@@ -147,35 +169,6 @@ export function applyOperation<T>(table: JobTable<T>, operation: Operation<T>): 
   }
 }
 
-/** Returns false only if applyOperation() would change nothing. The operation is then not appended. */
-export function hasEffect<T>(table: JobTable<T>, operation: Operation<T>): boolean {
-  switch (operation[0]) {
-    case TAKE:
-    case TAKE_ISOLATED:
-      return table.next(operation[1], operation[2], operation[0] === TAKE_ISOLATED) !== undefined;
-    case COMPLETE:
-    case REJECT:
-    case RELEASE:
-    case ABANDON:
-    case POSTPONE:
-    case PROGRESS:
-      return table.runningJob(runOfOperation(operation)) !== undefined;
-    case SET_RESULT:
-      return awaitingJob(table, runOfOperation(operation)) !== undefined;
-    case LIMIT:
-      return !isSameLimit(table.limit, limitOf(operation));
-    case SET_PAUSED:
-      return table.isPaused !== operation[1];
-    case EXPIRE:
-      return table.firstExpiry() <= operation[1];
-    case RUN_NOW:
-    case DELETE:
-      return table.has(operation[1]);
-    default:
-      return true;
-  }
-}
-
 /** Identifies the current attempt of a running job. */
 export function runOf({ key, number, attempt, worker }: JobEntry<unknown>): Run {
   return [key, number, attempt, worker!];
@@ -186,18 +179,14 @@ export function runOfOperation(operation: readonly [number, ...Run, ...unknown[]
   return [operation[1], operation[2], operation[3], operation[4]];
 }
 
-function limitOf(operation: OperationOf<unknown, typeof LIMIT>): JobLimit {
-  return { concurrency: operation[1], max: operation[2], perMs: operation[3] };
-}
-
-function submit<T>(table: JobTable<T>, operation: Submit<T>): void {
+function submit<T>(table: JobTable<T>, operation: Submit<T>, isTimed: boolean): void {
   const [, key, , now] = operation;
   const found = table.get(key);
   const job = found?.failure === undefined && !found?.isDone ? found : undefined;
-  const spec = submittedJob(operation, job);
+  const spec = submittedJob(operation, job, isTimed);
   if (job === undefined) return table.set(table.create(key, spec));
   if (job.worker === undefined && job.next === undefined) {
-    return setWaiting(table, job, replaceWaitingJob(job, spec, now, hasBegun(job)));
+    return setWaiting(table, job, resubmitted(job, spec, now));
   }
   const added = withPlace(table, job, spec);
   if (job.worker !== undefined) table.set(withSuccessor(job, added));
@@ -224,12 +213,40 @@ function setWaiting<T>(table: JobTable<T>, before: JobEntry<T>, job: JobEntry<T>
 }
 
 /** Returns false if the key has no waiting or failed job. A failed job gets all its retries again. */
-function runNow<T>(table: JobTable<T>, key: string, now: number): boolean {
+function runNow<T>(table: JobTable<T>, key: string, now: number, isTimed: boolean): boolean {
   const job = table.get(key);
   if (job === undefined || job.worker !== undefined || job.isDone) return false;
-  if (job.failure === undefined) table.set(dueNow(job, now, hasBegun(job)));
-  else table.set(table.create(key, { data: job.data, terms: job.terms, dueAt: now }));
+  const { data, terms, failure } = job;
+  const due = failure === undefined ? job : table.create(key, { data, terms, dueAt: now });
+  table.set(dueNow(isTimed ? timed(restored(due, now), now) : due, now));
   return true;
+}
+
+function reschedule<T>(
+  table: JobTable<T>,
+  [, key, setAt, now, nextAt]: OperationOf<T, typeof RESCHEDULE>,
+): void {
+  const job = table.get(key);
+  if (job?.timing?.setAt !== setAt || job.worker !== undefined) return;
+  if (!isUnscheduled(job)) return table.set(movedBack(job, now, nextAt));
+  const next = followingJob(job, now, nextAt);
+  if (next !== undefined) table.set({ ...table.create(key, next), kept: job.kept });
+}
+
+/** Returns the job that a take assigns. First restores the moved jobs that it finds, which may not be due. */
+function jobToTake<T>(
+  table: JobTable<T>,
+  [code, worker, now]: OperationOf<T, typeof TAKE | typeof TAKE_ISOLATED>,
+): JobEntry<T> | undefined {
+  for (let count = 0; count < RESTORED_MAX; count++) {
+    const key = table.next(worker, now, code === TAKE_ISOLATED);
+    if (key === undefined) break;
+    const job = table.get(key)!;
+    const unmoved = restored(job, now);
+    if (unmoved === job) return job;
+    table.set(unmoved);
+  }
+  return undefined;
 }
 
 function take<T>(
@@ -237,9 +254,8 @@ function take<T>(
   operation: OperationOf<T, typeof TAKE | typeof TAKE_ISOLATED>,
 ): JobEntry<T> | undefined {
   const worker = operation[1];
-  const key = table.next(worker, operation[2], operation[0] === TAKE_ISOLATED);
-  if (key === undefined) return undefined;
-  const job = table.get(key)!;
+  const job = jobToTake(table, operation);
+  if (job === undefined) return undefined;
   let { isolation } = job;
   if (operation[0] === TAKE_ISOLATED) {
     const [thread, hasJoined] = [incarnationOf(worker), operation[3]];
@@ -249,6 +265,7 @@ function take<T>(
     if (!hasJoined && !table.runsIsolated(thread)) table.clearFlags(thread, ThreadFlag.CONCURRENT);
   }
   const taken = { ...job, worker, attempt: job.attempt + 1, isolation };
+  taken.timing = timingAt(job, operation[2]);
   if (taken.progress !== undefined) taken.progress = undefined;
   table.set(taken);
   table.queue = withStart(table.queue, operation[2]);
@@ -257,48 +274,52 @@ function take<T>(
 
 function applyToAttempt<T>(
   table: JobTable<T>,
-  job: JobEntry<T>,
+  running: JobEntry<T>,
   operation: OperationOf<T, AttemptCode>,
+  isTimed: boolean,
 ): void {
+  if (operation[0] === PROGRESS) return table.set({ ...running, progress: toStored(operation[5]) });
+  const now = operation[5];
+  if (operation[0] === RELEASE) return release(table, running, now);
+  // A one-off job that finishes needs no timing.
+  const needsTiming = isTimed && (operation[0] !== COMPLETE || repeats(running.terms));
+  const job = needsTiming ? timed(running, now) : running;
   switch (operation[0]) {
     case COMPLETE:
       return complete(table, job, operation);
     case REJECT: {
-      const [, , , , , now, error, ...decisions] = operation;
+      const [, , , , , , error, ...decisions] = operation;
       return fail(table, { ...job, error, isolation: undefined }, now, decisions);
     }
     case ABANDON: {
-      const [, , , , , now, error, nextAt] = operation;
+      const [, , , , , , error, nextAt] = operation;
       return failPermanently(table, { ...job, error, isolation: undefined }, now, nextAt);
     }
     case POSTPONE: {
-      const [, , , , , now, delayMs] = operation;
       const terms = { ...job.terms, isImmediate: false };
-      return release(table, { ...job, terms, dueAt: now + delayMs, isolation: undefined }, now);
+      const [dueAt, timing] = [now + operation[6], timingAt(job, now)];
+      return release(table, { ...job, terms, dueAt, timing, isolation: undefined }, now);
     }
-    case PROGRESS:
-      return table.set({ ...job, progress: toStored(operation[5]) });
-    case RELEASE:
-      return release(table, job, operation[5]);
   }
 }
 
 function complete<T>(table: JobTable<T>, job: JobEntry<T>, operation: Complete): void {
+  table.queue = { ...table.queue, finished: table.queue.finished + 1 };
+  const nextAt = operation[6];
+  if (typeof nextAt === 'string' && job.next === undefined) {
+    const kept = keptResult(job, operation);
+    return table.setFailed({ ...job, error: nextAt, isolation: undefined, kept });
+  }
   const after = entryAfter(job, operation, (key, spec) => table.create(key, spec));
   if (after === undefined) table.delete(job.key);
   else table.set(after);
-  table.queue = { ...table.queue, finished: table.queue.finished + 1 };
 }
 
 /** Schedules a retry, or fails the job permanently. `job` already contains the attempt's error. */
-function fail<T>(
-  table: JobTable<T>,
-  job: JobEntry<T>,
-  now: number,
-  [nextAt, random]: Decisions,
-): void {
-  if (job.attempt > job.terms.retries) failPermanently(table, job, now, nextAt);
-  else requeue(table, { ...job, dueAt: now + backoffOf(job, random) }, now);
+function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number, decisions: Decisions): void {
+  const dueAt = retryTimeOf(job, now, decisions);
+  if (dueAt === undefined) failPermanently(table, job, now, /* nextAt */ decisions[0]);
+  else requeue(table, { ...job, dueAt, timing: timingAt(job, now) }, now);
 }
 
 /**
@@ -309,16 +330,20 @@ function failPermanently<T>(
   table: JobTable<T>,
   job: JobEntry<T>,
   now: number,
-  nextAt: number | undefined,
+  nextAt: NextAt,
 ): void {
   table.queue = { ...table.queue, failed: table.queue.failed + 1 };
   const next = followingJob(job, now, nextAt);
-  if (next === undefined) {
-    table.setFailed({ ...job, isolation: undefined });
-    return table.limitFailed();
+  if (next !== undefined) {
+    const isolation = repeats(next.terms) ? job.isolation : undefined;
+    table.set({ ...table.create(job.key, next), error: job.error, isolation });
+  } else if (typeof nextAt === 'string') {
+    table.setFailed({ ...job, error: `${nextAt}\n${job.error}`, isolation: undefined });
+  } else {
+    const kept = keptFailure(job, now);
+    table.setFailed({ ...job, isolation: undefined, timing: undefined, kept });
+    table.limitFailed();
   }
-  const isolation = repeats(next.terms) ? job.isolation : undefined;
-  table.set({ ...table.create(job.key, next), error: job.error, isolation });
 }
 
 /** Requeues a running job without counting its attempt. */
@@ -346,7 +371,7 @@ function stop<T>(table: JobTable<T>, threads: readonly number[], now: number): v
 }
 
 /** Handles the jobs of a thread that exited without closing the log. `keys` is some or all of its jobs. */
-function recover<T>(table: JobTable<T>, operation: Recover): CrashedAttempt<T>[] {
+function recover<T>(table: JobTable<T>, operation: Recover, isTimed: boolean): CrashedAttempt<T>[] {
   const [, thread, now, keys, decisions] = operation;
   settleAll(table, thread);
   const { length } = table.keysOf(thread);
@@ -357,7 +382,8 @@ function recover<T>(table: JobTable<T>, operation: Recover): CrashedAttempt<T>[]
     table.hasFlag(thread, ThreadFlag.TERMINATING) || table.hasFlag(thread, ThreadFlag.MIGRATING);
   const crashed: CrashedAttempt<T>[] = [];
   for (const [i, key] of keys.entries()) {
-    const job = table.get(key);
+    const found = table.get(key);
+    const job = found && isTimed ? timed(found, now) : found;
     if (job?.worker === undefined || incarnationOf(job.worker) !== thread) continue;
     if (wasOrderly) release(table, job, now);
     else crashed.push({ job, retriesLeft: crash(table, job, now, wasAlone, decisions?.[i] ?? []) });

@@ -1,10 +1,11 @@
 /** Pure functions that compute when a job is due: after `add`, a failed attempt, or a repeating job's run. */
 import { toStored } from '../base/stored-value.ts';
 import { DEFAULT_TIME_ZONE } from './job-cron.ts';
-import type { JobEntry, JobSpec } from './job-entry.ts';
-import { SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
+import { awaitsPlannedRun, hasBegun, type JobEntry, type JobSpec } from './job-entry.ts';
+import { type Decisions, type NextAt, SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
 import { SUBMIT_FIELDS } from './job-options.ts';
 import { blankTerms, type JobTerms, readFields, repeats } from './job-terms.ts';
+import { movedBack, restored, timingAt } from './job-timing.ts';
 import type { JobSchedule } from './job-types.ts';
 
 /** The default of `backoffMsMax`. A `backoffMs` above it is used unchanged. */
@@ -21,6 +22,7 @@ export function scheduleOf({ everyMs, cron, timeZone = DEFAULT_TIME_ZONE }: JobT
 export function submittedJob<T>(
   operation: Submit<T>,
   current: JobEntry<T> | undefined,
+  isTimed = true,
 ): JobSpec<T> {
   const [, , data, now] = operation;
   const terms = blankTerms();
@@ -35,7 +37,8 @@ export function submittedJob<T>(
   }
   terms.delayMs = delayMs;
   terms.isImmediate = !repeats(terms) && !given;
-  return { data: toStored(data), dueAt, terms };
+  const timing = isTimed && !terms.isImmediate ? { setAt: now } : undefined;
+  return { data: toStored(data), dueAt, terms, timing };
 }
 
 /**
@@ -44,12 +47,11 @@ export function submittedJob<T>(
  */
 export function withSuccessor<T>(job: JobEntry<T>, added: JobSpec<T>): JobEntry<T> {
   const before = job.next;
-  let { dueAt } = added;
-  if (before !== undefined) {
-    if (!repeats(added.terms)) dueAt = Math.min(before.dueAt, dueAt);
-    else if (isSameSchedule(before.terms, added.terms)) dueAt = before.dueAt;
-  }
-  return { ...job, next: { ...added, dueAt } };
+  const retainsTime =
+    before !== undefined &&
+    (repeats(added.terms) ? isSameSchedule(before.terms, added.terms) : before.dueAt < added.dueAt);
+  const { dueAt, timing } = retainsTime ? before : added;
+  return { ...job, next: { ...added, dueAt, timing } };
 }
 
 /**
@@ -65,12 +67,26 @@ export function mergeSuccessor<T>(job: JobEntry<T>, now: number): JobEntry<T> {
   return replaceWaitingJob({ ...job, next: undefined }, next, now, true);
 }
 
+/** Returns a waiting job that is added again. A repeating job is first adapted to the adding thread's clock. */
+export function resubmitted<T>(current: JobEntry<T>, added: JobSpec<T>, now: number): JobEntry<T> {
+  let job = restored(current, now);
+  if (added.timing !== undefined && repeats(job.terms) && isSameSchedule(job.terms, added.terms)) {
+    const nextAt = added.terms.cron === undefined ? undefined : added.dueAt;
+    // A cron job without a timing that would skip an occurrence was planned by a clock that was ahead.
+    if (job.timing === undefined && nextAt !== undefined && nextAt < job.plannedAt) {
+      job = { ...job, timing: { setAt: job.plannedAt } };
+    }
+    job = movedBack(job, now, nextAt);
+  }
+  return replaceWaitingJob(job, added, now, hasBegun(job));
+}
+
 /**
  * Returns a waiting job with the data and options of `added`.
  *
  * @param hasBegun True if the job's current run has started and is unfinished.
  */
-export function replaceWaitingJob<T>(
+function replaceWaitingJob<T>(
   job: JobEntry<T>,
   added: JobSpec<T>,
   now: number,
@@ -79,63 +95,117 @@ export function replaceWaitingJob<T>(
   const { data, terms, dueAt } = added;
   const { everyMs, delayMs = 0 } = terms;
   const replacedAt = (due: number, plannedAt = due): JobEntry<T> => {
-    return { ...job, data, terms, dueAt: due, plannedAt };
+    const timing = added.timing ?? (job.timing && { setAt: now });
+    return { ...job, data, terms, dueAt: due, plannedAt, timing };
   };
-  if (terms.cron !== undefined) {
-    // `dueAt` comes from the adding thread's clock, and may be an occurrence that has already run.
-    if (isSameSchedule(job.terms, terms)) return replacedAt(job.dueAt, job.plannedAt);
-    const isPending = (hasBegun || job.dueAt <= now) && job.dueAt < dueAt;
-    return isPending ? replacedAt(job.dueAt, Math.min(job.plannedAt, now)) : replacedAt(dueAt);
+  /** The pending run stays, but is no longer an extra run of the old schedule. */
+  const pendingRun = (plannedAt: number): JobEntry<T> => {
+    const timing = job.timing === undefined ? added.timing : { setAt: job.timing.setAt };
+    return { ...job, data, terms, plannedAt, timing };
+  };
+  if (!repeats(terms)) {
+    const plannedAt = Math.min(job.plannedAt, dueAt);
+    return job.dueAt < dueAt ? pendingRun(plannedAt) : replacedAt(dueAt, plannedAt);
   }
-  if (everyMs === undefined)
-    return replacedAt(Math.min(job.dueAt, dueAt), Math.min(job.plannedAt, dueAt));
   if (isSameSchedule(job.terms, terms)) {
-    // Only a clock that was ahead can have planned a run this far in the future, so reschedule that run.
-    const isTooLate = !hasBegun && job.dueAt > now + Math.max(everyMs, delayMs);
-    return isTooLate ? replacedAt(now + everyMs) : replacedAt(job.dueAt, job.plannedAt);
+    // Only a clock that was ahead can have planned a run this far in the future. A job with a timing has
+    // been moved already.
+    const isUnmoved = everyMs !== undefined && !hasBegun && job.timing === undefined;
+    if (isUnmoved && job.dueAt > now + Math.max(everyMs, delayMs)) return replacedAt(now + everyMs);
+    // `dueAt` comes from the adding thread's clock, and may be an occurrence that has already run.
+    return { ...job, data, terms, timing: job.timing ?? added.timing };
+  }
+  if (everyMs === undefined) {
+    const isPending = (hasBegun || job.dueAt <= now) && job.dueAt < dueAt;
+    return isPending ? pendingRun(Math.min(job.plannedAt, now)) : replacedAt(dueAt);
   }
   // An application may compute `delayMs` at each startup, as in "until 03:00". The changed delay must not
   // skip a run that is overdue.
   const isMissed = job.dueAt <= now && (job.terms.everyMs ?? everyMs) === everyMs;
-  // The pending run stays. Its `plannedAt` is set so that the run after it is due at the new `dueAt`.
-  if ((hasBegun || isMissed) && job.dueAt < dueAt) return replacedAt(job.dueAt, dueAt - everyMs);
+  // `plannedAt` is set so that the run after the pending run is due at the new `dueAt`.
+  if ((hasBegun || isMissed) && job.dueAt < dueAt) return pendingRun(dueAt - everyMs);
   return replacedAt(dueAt);
 }
 
 /**
  * Returns what follows a finished or permanently failed job: its successor, its next repetition, or
- * undefined. `nextAt` is the logged next occurrence of a cron job.
+ * undefined. `nextAt` is the logged next run of a cron job.
  */
 export function followingJob<T>(
   job: JobEntry<T>,
   now: number,
-  nextAt: number | undefined,
+  nextAt: NextAt,
 ): JobSpec<T> | undefined {
   const { next, plannedAt } = job;
   const { everyMs } = job.terms;
   if (!repeats(job.terms)) return next;
   if (next !== undefined && !isSameSchedule(job.terms, next.terms)) return next;
   const { data, terms } = next ?? job;
-  if (everyMs === undefined) return nextAt === undefined ? next : { data, terms, dueAt: nextAt };
-  const missed = Math.floor(Math.max(0, now - plannedAt) / everyMs);
-  return { data, terms, dueAt: plannedAt + (missed + 1) * everyMs };
+  const dueAt =
+    everyMs === undefined
+      ? nextAt
+      : nextRunAt(job, now, (time) => {
+          return plannedAt + (Math.floor((time - plannedAt) / everyMs) + 1) * everyMs;
+        });
+  if (typeof dueAt !== 'number') return next;
+  const ended = timingAt(job, now);
+  const timing = ended && { setAt: ended.setAt, hasRun: ended.isExtra ? ended.hasRun : true };
+  return { data, terms, dueAt, timing };
+}
+
+/**
+ * Returns the run that follows a repeating job's attempt that ends at `now`. The attempt stands for all the
+ * occurrences before its start. An occurrence during the attempt is skipped only if the job is too slow for
+ * its schedule, not if the attempt was merely late. An extra run stands for no occurrence.
+ *
+ * @param after Returns the first occurrence after a time.
+ */
+export function nextRunAt(
+  { plannedAt, timing }: JobEntry<unknown>,
+  now: number,
+  after: (time: number) => number,
+): number {
+  if (timing?.isExtra) return after(plannedAt);
+  const startedAt = timing?.setAt ?? now;
+  // The result is later than `plannedAt`, so a clock that is behind cannot repeat a run.
+  const first = after(Math.max(startedAt, plannedAt));
+  const isTooSlow = first <= now && now - startedAt >= after(plannedAt) - plannedAt;
+  return isTooSlow ? after(Math.max(now, plannedAt)) : first;
 }
 
 /**
  * Returns a waiting job that is due at `now`. If a repeating job's run has not begun, this run is an extra
  * run: `plannedAt` is moved back so that the planned run follows it.
  */
-export function dueNow<T>(job: JobEntry<T>, now: number, hasBegun: boolean): JobEntry<T> {
+export function dueNow<T>(job: JobEntry<T>, now: number): JobEntry<T> {
   if (job.dueAt <= now) return job;
   const { everyMs } = job.terms;
-  const extraAt = everyMs === undefined ? now : job.dueAt - everyMs;
-  // If `dueAt` differs from `plannedAt`, the job has been moved already.
-  const isPlanned = !hasBegun && job.dueAt === job.plannedAt;
-  return { ...job, dueAt: now, plannedAt: isPlanned ? extraAt : job.plannedAt };
+  const timing = timingAt(job, now);
+  if (!awaitsPlannedRun(job)) return { ...job, dueAt: now, timing };
+  const plannedAt = everyMs === undefined ? now : job.dueAt - everyMs;
+  const extra = timing && { ...timing, isExtra: repeats(job.terms) || undefined };
+  return { ...job, dueAt: now, plannedAt, timing: extra };
+}
+
+/**
+ * Returns when a job whose attempt has failed is retried, or undefined if it is not. A retry is never later
+ * than the next run of a schedule. It stands for that run, unless it would belong to an extra run, which ends
+ * so that the planned run has all its retries.
+ */
+export function retryTimeOf<T>(
+  job: JobEntry<T>,
+  now: number,
+  [nextAt, random]: Decisions,
+): number | undefined {
+  if (job.attempt > job.terms.retries) return undefined;
+  const dueAt = now + backoffOf(job, random);
+  const next = job.timing && followingJob(job, now, nextAt);
+  if (next === undefined || !repeats(next.terms) || dueAt < next.dueAt) return dueAt;
+  return job.timing?.isExtra ? undefined : Math.max(now, next.dueAt);
 }
 
 /** Returns the delay before the job's next retry, in milliseconds. `random` is logged, from 0 to 1. */
-export function backoffOf({ attempt, terms }: JobEntry<unknown>, random = 0): number {
+function backoffOf({ attempt, terms }: JobEntry<unknown>, random = 0): number {
   const { backoffMs, backoffMsMax = Math.max(backoffMs, BACKOFF_MS_MAX), jitter } = terms;
   const delay = Math.min(backoffMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX), backoffMsMax);
   return jitter === undefined ? delay : delay - Math.floor(delay * jitter * random);

@@ -1,7 +1,7 @@
 /**
  * The elements of a JobTable's checkpoint. The names come from JobEntry and JobTable, and `own` is the
- * JobSpec of the job itself. Parts marked `?` belong to format 2 and are written only when they are set, so
- * a state that format 1 can express is encoded exactly as format 1 encodes it.
+ * JobSpec of the job itself. Parts marked `?` belong to later formats and are written only when they are set,
+ * so a state that an earlier format can express is encoded exactly as that format encodes it.
  *
  *   counters   [added, failures, ...the first and last thread of each paused range]
  *   flags?     { flags: [thread, its ThreadFlag bits, thread, its bits, …] }
@@ -9,7 +9,9 @@
  *   starts?    { starts: [time, …] }, repeated if there are many
  *   job        [key, number, attempt, worker, error, failure, own, next, ...marks]
  *     marks    wasReleased?, sharedCrashes?, hasJoined?, extras?
- *     extras   [progress, next.place, isDone?, expiresAt?, result?, pending.number?, pending.thread?]
+ *     extras   [progress, next.place, isDone?, expiresAt?, result?, pending.number?, pending.thread?,
+ *              isFailure?, timing?, next.timing?], of which the last three belong to format 3
+ *     timing   [setAt, hasRun?, isExtra?, original.dueAt?, original.plannedAt?, original.setAt?]
  *     own      [data, dueAt, priority, retries, backoffMs, everyMs, plannedAt, delayMs?]
  *     next     [data, dueAt, priority, retries, backoffMs, everyMs, delayMs?], or undefined
  *
@@ -17,10 +19,10 @@
  * Any further field of the table in job-options.ts follows `delayMs`, and is optional in the same way.
  */
 import { contentOf, toStored } from '../base/stored-value.ts';
-import { type JobEntry, type JobSpec, newJob } from './job-entry.ts';
+import { type JobEntry, type JobSpec, newJob, type Timing } from './job-entry.ts';
 import { checkFlags, unknownData } from './job-operation.ts';
 import { FIELD_NAMES } from './job-options.ts';
-import { appendFields, blankTerms, readFields } from './job-terms.ts';
+import { appendFields, blankTerms, readFields, trimmed } from './job-terms.ts';
 import { isUsed, newQueueState, type QueueState, recentStarts } from './queue-state.ts';
 
 export interface Counters {
@@ -38,7 +40,8 @@ export type DecodedState<T> =
 
 /** The length of a `job` element with all four marks. */
 export const JOB_LENGTH_MAX = 12;
-export const EXTRAS_LENGTH_MAX = 7;
+export const EXTRAS_LENGTH_MAX = 10;
+export const TIMING_LENGTH_MAX = 6;
 export const QUEUE_LENGTH = 6;
 /** The maximum number of times in a `starts` element. */
 const STARTS_MAX = 256;
@@ -100,22 +103,47 @@ function* encodeQueue(queue: QueueState): Iterable<unknown> {
     yield { starts: starts.slice(i, i + STARTS_MAX) };
 }
 
-function encodeExtras<T>({ progress, next, isDone, kept }: JobEntry<T>): unknown[] | undefined {
-  if (progress === undefined && (next?.place ?? kept) === undefined) return undefined;
+function encodeExtras<T>(job: JobEntry<T>): unknown[] | undefined {
+  const { progress, next, isDone, kept, timing } = job;
+  if (progress === undefined && (next?.place ?? kept ?? timing ?? next?.timing) === undefined) {
+    return undefined;
+  }
   const extras = [contentOf(progress), next?.place];
   if (kept !== undefined) extras.push(isDone === true, kept.expiresAt, contentOf(kept.result));
   if (kept?.pending !== undefined) extras.push(kept.pending.number, kept.pending.thread);
-  return extras;
+  const format3 = [kept?.isFailure, encodeTiming(timing), encodeTiming(next?.timing)];
+  if (format3.every((part) => part === undefined)) return extras;
+  while (extras.length < EXTRAS_LENGTH_MAX - format3.length) extras.push(undefined);
+  return [...extras, ...trimmed(format3)];
 }
 
 function withExtras<T>(job: JobEntry<T>, extras: readonly unknown[]): JobEntry<T> {
   checkList('extras', extras, EXTRAS_LENGTH_MAX);
-  const [progress, place, isDone, expiresAt, result, number, thread] = extras as never[];
-  const next = job.next && { ...job.next, place };
+  const [progress, place, isDone, expiresAt, result, number, thread, isFailure, ...timings] =
+    extras as never[];
+  const next = job.next && { ...job.next, place, timing: decodeTiming(timings[1]) };
   const pending = number === undefined ? undefined : { number, thread };
   const kept =
-    expiresAt === undefined ? undefined : { result: toStored(result), expiresAt, pending };
-  return { ...job, next, progress: toStored(progress), isDone, kept };
+    expiresAt === undefined
+      ? undefined
+      : { result: toStored(result), expiresAt, pending, isFailure };
+  const timing = decodeTiming(timings[0]);
+  return { ...job, next, progress: toStored(progress), isDone, kept, timing };
+}
+
+function encodeTiming(timing: Timing | undefined): unknown[] | undefined {
+  if (timing === undefined) return undefined;
+  const { setAt, hasRun, isExtra, original } = timing;
+  return trimmed([setAt, hasRun, isExtra, original?.dueAt, original?.plannedAt, original?.setAt]);
+}
+
+function decodeTiming(list: readonly never[] | undefined): Timing | undefined {
+  if (list === undefined) return undefined;
+  checkList('timing', list, TIMING_LENGTH_MAX);
+  const [setAt, hasRun, isExtra, dueAt, plannedAt, originalSetAt] = list;
+  if (list.length === 1) return { setAt };
+  const original = dueAt === undefined ? undefined : { dueAt, plannedAt, setAt: originalSetAt };
+  return { setAt, hasRun, isExtra, original };
 }
 
 /** Encodes `own` if `plannedAt` is given, and otherwise `next`. */

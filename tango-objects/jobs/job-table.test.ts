@@ -3,6 +3,7 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../actors/testing/simulation/random.ts';
 import { firstSessionOf } from '../../runtime/objects/sessions/own-session.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
+import { hasEffect } from './job-effects.ts';
 import {
   abandonOperation,
   completeOperation,
@@ -27,7 +28,7 @@ import {
   TAKE,
 } from './job-operation.ts';
 import { checkJob, type JobLimit, type JobOptions } from './job-options.ts';
-import { applyOperation, hasEffect, runOf } from './job-rules.ts';
+import { applyOperation, runOf } from './job-rules.ts';
 import { JobTable } from './job-table.ts';
 import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
 

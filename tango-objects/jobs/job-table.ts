@@ -12,11 +12,11 @@ import { forReader } from '../base/stored-value.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
 import {
+  isUnscheduled,
   JobEntries,
   type JobEntry,
   type JobSpec,
   type JobState,
-  type KeptResult,
   newJob,
   removalTimeOf,
   stateOf,
@@ -28,8 +28,8 @@ import { decodeState, encodeStates } from './job-state.ts';
 import { type JobTotals, newQueueState, opensAt, withSavedStarts } from './queue-state.ts';
 import { WaitingJobs } from './waiting-jobs.ts';
 
-/** How many failed jobs are retained. */
-const FAILED_MAX = 1000;
+/** How many failed jobs are retained, apart from kept failures and unscheduled cron jobs. */
+export const FAILED_MAX = 1000;
 /** How many drained processes are remembered. Beyond that, the oldest is forgotten and may take jobs. */
 const PAUSES_MAX = 256;
 /**
@@ -66,6 +66,12 @@ export class JobTable<T> {
   readonly #runningIsolated = new Map<string, number>();
   /** The keys of failed jobs, by JobEntry.failure. */
   readonly #failed = new SortedEntries<number, string>();
+  /** The part of #failed that counts against FAILED_MAX. */
+  readonly #evictable = new SortedEntries<number, string>();
+  /** The keys of the cron jobs whose next run could not be computed. */
+  readonly #unscheduled = new Set<string>();
+  /** The keys of the waiting jobs that have a timing, with the latest `setAt` first. */
+  readonly #timed = new JobQueue((key) => this.#jobs.numberOf(key));
   /** The last sequence numbers given to an added job and to a failed job. */
   #added = 0;
   #failures = 0;
@@ -98,6 +104,15 @@ export class JobTable<T> {
 
   get hasGroups(): boolean {
     return this.#waiting.hasGroups;
+  }
+
+  get hasUnscheduled(): boolean {
+    return this.#unscheduled.size > 0;
+  }
+
+  /** The latest `setAt` of a waiting job, or -Infinity. */
+  get latestSetAt(): number {
+    return -this.#timed.firstDue();
   }
 
   get limit(): JobLimit {
@@ -149,6 +164,15 @@ export class JobTable<T> {
   /** Returns the earliest time at which a result expires, or Infinity if there is no result. */
   firstExpiry(): number {
     return this.#kept.firstDue();
+  }
+
+  /** Lists the waiting jobs that have a timing, with the latest `setAt` first. */
+  latestSet(): Iterable<JobEntry<T>> {
+    return this.#entries(this.#timed.keys());
+  }
+
+  unscheduled(): Iterable<JobEntry<T>> {
+    return this.#entries(this.#unscheduled);
   }
 
   /** Lists the jobs that hold a result, by its expiry time. */
@@ -260,9 +284,9 @@ export class JobTable<T> {
   /** Call after setFailed(): removes the oldest failed jobs if there are too many. */
   limitFailed(): void {
     // Loop, because earlier versions did not apply the limit when they imported jobs.
-    while (this.#failed.size > FAILED_MAX) {
-      const [oldest] = this.list('failed');
-      this.delete(oldest.key);
+    while (this.#evictable.size > FAILED_MAX) {
+      const [oldest] = mapCursor(this.#evictable.cursor(), ({ value }) => value);
+      this.delete(oldest);
     }
   }
 
@@ -357,11 +381,15 @@ export class JobTable<T> {
       if (keys.size === 0) this.#running.delete(worker);
       if (job.isolation !== undefined) this.#runningIsolated.delete(key);
       this.#runningCount--;
-    } else if (failure !== undefined) this.#failed.delete(failure);
-    else if (job.isDone) this.#doneCount--;
+    } else if (failure !== undefined) {
+      this.#failed.delete(failure);
+      this.#evictable.delete(failure);
+      this.#unscheduled.delete(key);
+    } else if (job.isDone) this.#doneCount--;
+    else if (job.timing !== undefined) this.#timed.delete(queuedAt(job, -job.timing.setAt));
     this.#waiting.delete(job);
     if (kept === undefined) return;
-    this.#kept.delete(expiryOf(job, kept));
+    this.#kept.delete(queuedAt(job, removalTimeOf(kept)));
     this.#pending.delete(key);
   }
 
@@ -371,15 +399,19 @@ export class JobTable<T> {
       this.#running.set(worker, (this.#running.get(worker) ?? new Set<string>()).add(key));
       if (job.isolation !== undefined) this.#runningIsolated.set(key, incarnationOf(worker));
       this.#runningCount++;
-    } else if (failure !== undefined) this.#failed.set(failure, key, 0);
-    else if (job.isDone) this.#doneCount++;
+    } else if (failure !== undefined) {
+      this.#failed.set(failure, key, 0);
+      if (isUnscheduled(job)) this.#unscheduled.add(key);
+      else if (!kept?.isFailure) this.#evictable.set(failure, key, 0);
+    } else if (job.isDone) this.#doneCount++;
+    else if (job.timing !== undefined) this.#timed.add(queuedAt(job, -job.timing.setAt));
     this.#waiting.add(job);
     if (kept === undefined) return;
-    this.#kept.add(expiryOf(job, kept));
+    this.#kept.add(queuedAt(job, removalTimeOf(kept)));
     if (kept.pending !== undefined) this.#pending.set(key, kept.pending.thread);
   }
 }
 
-function expiryOf({ key, number }: JobEntry<unknown>, kept: KeptResult): Queued {
-  return { key, number, dueAt: removalTimeOf(kept), terms: { priority: 0 } };
+function queuedAt({ key, number }: JobEntry<unknown>, dueAt: number): Queued {
+  return { key, number, dueAt, terms: { priority: 0 } };
 }

@@ -71,3 +71,9 @@ export function termsKey(terms: JobTerms): string {
   for (const name of FIELD_NAMES) key += ` ${terms[name]}`;
   return key;
 }
+
+/** Removes undefined elements from the end, so that unused options take no space. */
+export function trimmed<const List extends unknown[]>(list: List): List {
+  while (list.length > 0 && list.at(-1) === undefined) list.pop();
+  return list;
+}

@@ -97,7 +97,8 @@ export class ResultWaiters<T> {
     // Until its next run begins, a repeating job carries the error of a run that has failed permanently.
     if (job.error !== undefined && (isOver || !hasBegun(job)))
       return { error: new Error(job.error) };
-    if (isOver && job.kept === undefined) return { error: new Error('the job has failed') };
+    if (job.failure !== undefined && (job.kept?.isFailure ?? true))
+      return { error: new Error('the job has failed') };
     if (job.kept === undefined || job.kept.pending !== undefined) return undefined;
     return { value: forReader(job.kept.result) };
   }

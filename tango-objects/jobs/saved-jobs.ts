@@ -112,9 +112,12 @@ function putEntry<T>(table: JobTable<T>, saved: SavedEntry<T>): boolean {
     ...(saved.progress !== undefined && { progress: toStored(saved.progress) }),
     ...(kept && { isDone, kept: { ...kept, result: toStored(kept.result), pending: undefined } }),
   };
-  if (saved.isFailed) {
-    table.setFailed(job);
+  if (!saved.isFailed) table.set(job);
+  else {
+    // A cron job is listed as failed only if it could not be scheduled, which this store tries again.
+    if (terms.cron !== undefined) table.setFailed({ ...job, timing: { setAt: dueAt } });
+    else table.setFailed({ ...job, kept: job.kept && { ...job.kept, isFailure: true } });
     table.limitFailed();
-  } else table.set(job);
+  }
   return true;
 }

@@ -34,6 +34,7 @@ import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/ses
 import type { UntilOptions } from '../../runtime/options/call-options.ts';
 import { forReader } from '../base/stored-value.ts';
 import type { Job } from './job.ts';
+import { describeJobs } from './job-change.ts';
 import {
   conflictKeyOfJob,
   conflictKeysOf,
@@ -41,12 +42,12 @@ import {
   TAKE_CONFLICT_KEY,
 } from './job-conflicts.ts';
 import { checkUnambiguous } from './job-cron.ts';
+import { hasEffect } from './job-effects.ts';
 import { jobsGrowth } from './job-growth.ts';
 import {
   ABANDON,
   COMPLETE,
   DELETE,
-  describeJobs,
   EXPIRE,
   FLAG_THREADS,
   LEAVE,
@@ -54,7 +55,9 @@ import {
   type Operation,
   POSTPONE,
   RECOVER,
+  REJECT,
   RUN_NOW,
+  readOperation,
   SET_PAUSED,
   STOP_THREADS,
   type Submit,
@@ -63,8 +66,10 @@ import {
   TAKE_ISOLATED,
 } from './job-operation.ts';
 import { checkJob, checkKey, checkLimit, type JobLimit, type JobOptions } from './job-options.ts';
+import { outcomeOf, shortened } from './job-overflow.ts';
 import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
-import { applyOperation, hasEffect, type JobResult, runOfOperation } from './job-rules.ts';
+import { JobRescheduler } from './job-rescheduler.ts';
+import { applyOperation, type JobResult, runOfOperation } from './job-rules.ts';
 import { scheduleOf } from './job-schedule.ts';
 import { JobSweeper } from './job-sweeper.ts';
 import { JobTable } from './job-table.ts';
@@ -144,14 +149,12 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       change: (operation, durability) =>
         binding.withDurability(durability, () => this.#change(operation)),
       changeSync: (operation, durability) =>
-        binding.withDurability(durability, () =>
-          this.changeSync(operation, conflictKeysOf(operation), ANY_GENERATION),
-        ),
+        binding.withDurability(durability, () => this.#changeSync(operation)),
       until: (read, signal) => this.until(read, signal),
       durably: (call) => binding.withDurability('commit', call),
     };
     this.#running = new RunningJobs(this.#context);
-    this.#workers = new JobWorkers(this.#context, this.#running);
+    this.#workers = new JobWorkers(this.#context, this.#running, new JobRescheduler(this.#context));
     this.#results = new ResultWaiters(this.#context);
     this.#sweeper = new JobSweeper(this.#context, binding, this);
   }
@@ -478,22 +481,27 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return hasEffect(this.#table, operation);
   }
 
-  protected apply(operation: Operation<T>, { position }: ApplyContext): JobResult<T> {
-    const result = applyOperation(this.#table, operation);
+  protected apply(stored: Operation<T>, { position }: ApplyContext): JobResult<T> {
+    const result = applyOperation(this.#table, stored);
     if (position === SPECULATIVE_POSITION) return result;
+    const operation = readOperation<T>(stored);
     const [code, subject] = operation;
     switch (code) {
       case COMPLETE:
       case ABANDON:
       case POSTPONE:
         if (result) this.#running.ended(runOfOperation(operation), code);
-        if (code === COMPLETE) this.#sweeper.watch();
+        this.#sweeper.watch();
+        break;
+      case REJECT:
+        this.#sweeper.watch();
         break;
       case DELETE:
         this.#running.checkSoon([subject]);
         break;
       case RECOVER:
         this.#running.checkSoon(operation[3]);
+        this.#sweeper.watch();
         this.#results.check();
         break;
       case STOP_THREADS:
@@ -601,7 +609,17 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   #change<R>(operation: Operation<T>): Promise<R> {
     // Registers this object now, so that close() finds it while its first take is still in flight.
     if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) this.#sessions?.watch(this);
-    return this.change<R>(operation, conflictKeysOf(operation), ANY_GENERATION);
+    const written = this.change<R>(operation, conflictKeysOf(operation), ANY_GENERATION);
+    if (outcomeOf(operation) === undefined) return written;
+    return written.catch((error: unknown) => this.#change<R>(shortened(operation, error)));
+  }
+
+  #changeSync<R>(operation: Operation<T>): R {
+    try {
+      return this.changeSync<R>(operation, conflictKeysOf(operation), ANY_GENERATION);
+    } catch (error) {
+      return this.#changeSync<R>(shortened(operation, error));
+    }
   }
 }
 

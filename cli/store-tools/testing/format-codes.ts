@@ -132,6 +132,17 @@ version update tag and length: 0 5
 `;
 
 const FORMAT_3 = `
+jobs operation 28: 16
+jobs operation 29: 9
+jobs operation 30: 9
+jobs operation 31: 5
+jobs operation 32: 8
+jobs operation 33: 7
+jobs operation 34: 3
+jobs operation 35: 5
+jobs operation 36: 2
+jobs state lengths: 12 6 10 6
+jobs timing length: 6
 etcd begin fields: revision position batches format
 jobs operation 27: 5
 `;

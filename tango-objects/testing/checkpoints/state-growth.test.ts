@@ -268,7 +268,7 @@ test('jobs', () => {
   view.exactly(0, submit('b', text(100, 'y')));
   assert.is(view.player.count(), 2);
   view.near([job.COMPLETE, ...run('a', 1)]);
-  view.exactly(ALWAYS_ALLOWED, [job.REJECT, ...run('b', 2), text(500)]);
+  view.exactly(ALWAYS_ALLOWED, [job.REJECT, ...run('b', 2), text(100)]);
   view.near([job.DELETE, 'b']);
   view.near(submit('repeats', text(100), 1000));
   view.exactly(ALWAYS_ALLOWED, take, [job.COMPLETE, ...run('repeats', 3)]);
@@ -281,6 +281,15 @@ test('jobs', () => {
     [job.RECOVER, 1, NOW, []],
     [job.PAUSE, 1, 2],
   );
+  const large = text(2000);
+  for (const key of ['c', 'd', 'e', 'f']) view.near([...submit(key, text(100)), undefined, 60_000]);
+  view.exactly(ALWAYS_ALLOWED, take, take, take, take);
+  view.near([job.COMPLETE, ...run('c', 6), undefined, large]);
+  view.exactly(ALWAYS_ALLOWED, [job.COMPLETE, ...run('d', 7), undefined, undefined, true]);
+  view.near([job.SET_RESULT, ...run('d', 7).slice(0, -1), large]);
+  view.near([job.REJECT, ...run('e', 8), large]);
+  view.near([job.ABANDON, ...run('f', 9), large]);
+  view.near([job.LATE_ERROR, 'g', large, 1, NOW, large]);
 });
 
 test('estimates growth for the directory and for dropping an object', () => {

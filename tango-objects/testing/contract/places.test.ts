@@ -11,7 +11,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
-import type { JobChange } from '../../jobs/job-operation.ts';
+import type { JobChange } from '../../jobs/job-change.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { TangoLock } from '../../lock/tango-lock.ts';
 import { attach, type Tango } from '../../tango.ts';

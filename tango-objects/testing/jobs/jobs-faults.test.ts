@@ -301,7 +301,7 @@ test('an idle worker notices a clock that jumps forward', async () => {
 test('a backlog runs although the clock was set back', async () => {
   const tango = await logs.open();
   const jobs = await tango.jobs('jobs');
-  await jobs.add('delayed', { delayMs: 1 });
+  await jobs.add('delayed', { delayMs: DAY });
   await jobs.add('at once');
   Date.now = () => now() - DAY;
   const done: unknown[] = [];

@@ -1,0 +1,93 @@
+/**
+ * Repairs the schedules of a queue on which this thread works. It moves the jobs and the rate limit after the
+ * clock was set back (job-timing.ts), and resumes the cron jobs whose next run another thread could not compute.
+ */
+import { performance } from '../../shared-memory/real-time.ts';
+import { nextAtOf, occurrenceAfter } from './job-endings.ts';
+import type { JobEntry } from './job-entry.ts';
+import { type Operation, RESCHEDULE, REWIND_STARTS } from './job-operation.ts';
+import { isAhead } from './job-timing.ts';
+import type { JobsContext } from './jobs-context.ts';
+import { rateOpensAt } from './queue-state.ts';
+
+/** The maximum number of operations in flight. */
+const BATCH_SIZE = 256;
+/** The pause after a repair. It limits the writes if the clocks of two machines disagree. */
+const PAUSE_MS = 1000;
+
+export class JobRescheduler<T> {
+  readonly #context: JobsContext<T>;
+  /** The jobs that this thread cannot schedule either, and has reported. */
+  readonly #reported = new WeakSet<JobEntry<T>>();
+  /** The earliest time for the next repair, by the monotonic clock. Infinity during a repair. */
+  #readyAtMs = 0;
+
+  constructor(context: JobsContext<T>) {
+    this.#context = context;
+  }
+
+  /** Starts a repair if the view needs one. Otherwise costs O(1). */
+  check(now: number): void {
+    const isNeeded =
+      isAhead(this.#context.table().latestSetAt, now) ||
+      this.#context.table().hasUnscheduled ||
+      this.#isRateAhead(now);
+    if (!isNeeded || performance.now() < this.#readyAtMs) return;
+    this.#readyAtMs = Number.POSITIVE_INFINITY;
+    const pause = (): void => {
+      this.#readyAtMs = performance.now() + PAUSE_MS;
+    };
+    // If a write fails, a later check repeats it. work() learns of a permanent error from its own calls.
+    Promise.resolve()
+      .then(() => this.#repair())
+      .then(pause, pause);
+  }
+
+  async #repair(): Promise<void> {
+    const { change, now, refresh } = this.#context;
+    for (let isFull = true; isFull; ) {
+      refresh();
+      const batch: Operation<T>[] = [];
+      for (const operation of this.#operations(now())) {
+        if (batch.push(operation) === BATCH_SIZE) break;
+      }
+      // A crash may lose these changes, because the next check would repeat them.
+      await Promise.all(batch.map((operation) => change(operation, 'later')));
+      isFull = batch.length === BATCH_SIZE;
+    }
+  }
+
+  *#operations(now: number): Iterable<Operation<T>> {
+    const table = this.#context.table();
+    if (this.#isRateAhead(now)) yield [REWIND_STARTS, now];
+    for (const job of table.latestSet()) {
+      const { setAt } = job.timing!;
+      if (!isAhead(setAt, now)) break;
+      const nextAt = occurrenceAfter(job.terms, now);
+      if (typeof nextAt !== 'string') yield [RESCHEDULE, job.key, setAt, now, nextAt];
+    }
+    for (const job of table.unscheduled()) {
+      if (this.#reported.has(job)) continue;
+      const { setAt } = job.timing!;
+      const nextAt = nextAtOf(job, setAt);
+      if (typeof nextAt === 'string') this.#report(job, nextAt);
+      else yield [RESCHEDULE, job.key, setAt, now, nextAt];
+    }
+  }
+
+  /** Returns true if a start in the future closes the queue for longer than the period of its limit. */
+  #isRateAhead(now: number): boolean {
+    const { queue } = this.#context.table();
+    return isAhead(rateOpensAt(queue) - (queue.limit.perMs ?? 0), now);
+  }
+
+  #report(job: JobEntry<T>, reason: string): void {
+    this.#reported.add(job);
+    const names = `object=${this.#context.name()}, key=${JSON.stringify(job.key)}`;
+    process.emitWarning(`a repeating job has stopped: ${names}`, {
+      type: 'TangoWarning',
+      code: 'TANGO_JOB_UNSCHEDULED',
+      detail: reason,
+    });
+  }
+}
