@@ -24,6 +24,7 @@ import {
   EXTRAS_LENGTH_MAX,
   JOB_LENGTH_MAX,
   QUEUE_LENGTH,
+  TIMING_LENGTH_MAX,
 } from '../../tango-objects/jobs/job-state.ts';
 import { SAVED_LEDGER_LENGTH } from '../../tango-objects/ledgers/tango-ledgers.ts';
 import { RELEASED_FIELDS, SAVED_REQUEST_LENGTH } from '../../tango-objects/lock/lock-queues.ts';
@@ -125,6 +126,7 @@ function otherRows(): string[] {
     'log-map state length': [LOG_MAP_ENTRY_LENGTH],
     'ledgers state length': [SAVED_LEDGER_LENGTH],
     'jobs state lengths': [JOB_LENGTH_MAX, COMMON_LENGTH, EXTRAS_LENGTH_MAX, QUEUE_LENGTH],
+    'jobs timing length': [TIMING_LENGTH_MAX],
     'jobs thread flags': Object.values(ThreadFlag),
     'locks state length': [SAVED_REQUEST_LENGTH],
     'locks state fields': RELEASED_FIELDS,

@@ -7,6 +7,7 @@ import { abortedError } from '../../common/arguments.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
 import type { Attempt, JobHandler } from './job-attempt.ts';
+import type { JobRescheduler } from './job-rescheduler.ts';
 import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
 import type { JobsContext } from './jobs-context.ts';
 import type { RunningJobs } from './running-jobs.ts';
@@ -16,11 +17,13 @@ import { timedWait } from './timed-wait.ts';
 export class JobWorkers<T> {
   readonly #context: JobsContext<T>;
   readonly #jobs: RunningJobs<T>;
+  readonly #rescheduler: JobRescheduler<T>;
   readonly #idleLoops = new WaitQueue();
 
-  constructor(context: JobsContext<T>, jobs: RunningJobs<T>) {
+  constructor(context: JobsContext<T>, jobs: RunningJobs<T>, rescheduler: JobRescheduler<T>) {
     this.#context = context;
     this.#jobs = jobs;
+    this.#rescheduler = rescheduler;
   }
 
   /** Runs `concurrency` loops, and settles once all of them have ended. */
@@ -79,6 +82,7 @@ export class JobWorkers<T> {
   #choose(): TakeKind | undefined {
     this.#jobs.checkOpen();
     const now = Date.now();
+    this.#rescheduler.check(now);
     return chooseTake(this, this.#dueAt(false) <= now, this.#dueAt(true) <= now);
   }
 
