@@ -2,10 +2,11 @@
  * The contents of the lock file, which name the holder of a directory for the message of ERR_LOCKED. They do
  * not provide the exclusion itself (directory-lock.ts).
  */
-import { readFileSync, readlinkSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { threadId } from 'node:worker_threads';
 import { TangoError } from '../../common/tango-error.ts';
+import { READ_FLAGS } from './side-files.ts';
 
 /**
  * Why a directory is locked: for an open log, while a backup or `tangolog import` writes a store, while a
@@ -26,6 +27,9 @@ export interface DirectoryHolder {
   readonly since?: string;
 }
 
+/** The holders that errors refer to. See busyHolderOf(). */
+const busyHolders = new WeakMap<object, DirectoryHolder>();
+
 export function thisThread(use: DirectoryUse): DirectoryHolder {
   return { ...thisProcess(), threadId, use, since: new Date().toISOString() };
 }
@@ -33,7 +37,12 @@ export function thisThread(use: DirectoryUse): DirectoryHolder {
 /** Reads a lock file. Returns an empty object if the file is missing, empty, damaged or unreadable. */
 export function readHolder(file: string): DirectoryHolder {
   try {
-    return { ...(JSON.parse(readFileSync(file, 'utf8')) as DirectoryHolder) };
+    const descriptor = openSync(file, READ_FLAGS);
+    try {
+      return { ...(JSON.parse(readFileSync(descriptor, 'utf8')) as DirectoryHolder) };
+    } finally {
+      closeSync(descriptor);
+    }
   } catch {
     return {};
   }
@@ -49,6 +58,36 @@ export function lockedError(holder: DirectoryHolder, directory: string): TangoEr
   const isOpen = pid !== undefined && !isOwn && (holder.use ?? 'open') === 'open';
   const remedy = isOpen ? '; to share it, open it with `processes: true` in every process' : '';
   return new TangoError('ERR_LOCKED', text + remedy);
+}
+
+/** Like lockedError(), for the holder of the lock file. A caller may decide to wait for that holder. */
+export function busyError(holder: DirectoryHolder, directory: string): TangoError {
+  const error = lockedError(holder, directory);
+  busyHolders.set(error, holder);
+  return error;
+}
+
+/** Returns the holder if `error` is from busyError(). */
+export function busyHolderOf(error: unknown): DirectoryHolder | undefined {
+  return error instanceof TangoError ? busyHolders.get(error) : undefined;
+}
+
+export function frozenOpenerError({ pid }: DirectoryHolder, directory: string): TangoError {
+  const text = 'a process is frozen or stalled while it opens the store, so nothing was changed';
+  const details = `directory=${directory}${pid === undefined ? '' : ` pid=${pid}`}`;
+  return new TangoError('ERR_TIMEOUT', `${text}: ${details}; resume or kill that process`);
+}
+
+export function earlierVersionError(directory: string): TangoError {
+  const text = 'an earlier version of tangolog, or another program, has the store open';
+  const remedy = 'stop those processes first, because different versions cannot share a store';
+  return new TangoError('ERR_LOCKED', `${text}: directory=${directory}; ${remedy}`);
+}
+
+export function otherDirectoryError(directory: string): TangoError {
+  const text = "the store's file is open through another directory";
+  const remedy = 'link or mount the whole directory, and not the file `log`';
+  return new TangoError('ERR_LOCKED', `${text}: directory=${directory}; ${remedy}`);
 }
 
 /** The error for a caller that needs exclusive use of a store that is open with `processes: true`. */

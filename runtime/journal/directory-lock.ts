@@ -1,44 +1,39 @@
 /**
  * Gives one process exclusive use of a directory, through operating system locks on two files:
  *
- *     lock   locked while the directory is in use; its contents identify the holder
- *     log    also locked once a store exists, in case `lock` is deleted
+ *     log    locked once a store exists. This lock protects the store (store-lock.ts)
+ *     lock   locked first. It protects a directory that has no store yet, makes processes open the store one
+ *            at a time, and its contents identify the holder
  *
- * Processes that share a store hold `lock` only while they open or migrate the store, and lock `log` in
- * shared mode.
+ * Processes that share a store hold `lock` only while they open or migrate the store.
  *
  * Earlier versions of tangolog lock the directory by creating a folder named `lock`. The file of that name
  * prevents them from doing so. If such a version holds the folder, locking fails (folder-lock.ts).
  */
 
-import { constants, ftruncateSync, realpathSync, writeSync } from 'node:fs';
+import { ftruncateSync, lstatSync, realpathSync, statSync, writeSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
-import { setTimeout } from '../../shared-memory/real-time.ts';
+import { assert } from '../../shared-memory/assert.ts';
 import {
-  type DirectoryHolder,
+  busyError,
   type DirectoryUse,
   lockedError,
   readHolder,
-  sharedError,
   thisThread,
 } from './directory-holder.ts';
-import { type FileIdentity, isSameFile } from './disk-folder.ts';
+import { type FileIdentity, isSameFile, unlessMissing } from './disk-folder.ts';
 import { folderHolder, isFolderLock, QUIET_MS, removeDeadFolder } from './folder-lock.ts';
 import { isFull } from './journal-folder.ts';
-import { hasProcessFiles, listProcesses } from './process-files.ts';
+import { adoptFile, removeUnusable, WRITE_FLAGS } from './side-files.ts';
 import { STORE_NAME } from './store-file.ts';
+import { StoreLock, sleepOneMs } from './store-lock.ts';
 import { isLocked, tryLock, unlock, unlockAndClose } from './system-lock.ts';
 
 const LOCK_NAME = 'lock';
 /** The number of attempts in withRetries(). */
 const TRIES_MAX = 10;
-/**
- * How many times to try to lock the store's file, 1 ms apart. An attempt can fail because isLocked() in
- * another process locks the file for a few microseconds.
- */
-const STORE_LOCK_ATTEMPTS_MAX = 1000;
 /** How many times to read a locked file, 1 ms apart, while waiting for its new holder to identify itself. */
 const NAME_READS_MAX = 500;
 
@@ -59,33 +54,15 @@ export function lockDirectory(
 
 /**
  * Resolves to the process that has the store open exclusively, or to undefined if there is none. Processes
- * that share the store do not count (see isShared()). Rejects with ERR_INVALID_ARGUMENT if the directory
+ * that share the store do not count (see listProcesses()). Rejects with ERR_INVALID_ARGUMENT if the directory
  * cannot be read.
  */
 export function holderOf(directory: string, quietMs = QUIET_MS) {
   const lock = join(directory, LOCK_NAME);
   return withRetries(directory, async () => {
-    if (isFolderLock(lock)) return folderHolder(lock, quietMs);
+    if (!isLingering(lock) && isFolderLock(lock)) return folderHolder(lock, quietMs);
     return (await isLocked(join(directory, STORE_NAME))) ? readHolder(lock) : undefined;
   });
-}
-
-/** Resolves to true if any process has the store open with `processes: true`. Needs write permission. */
-export async function isShared(directory: string): Promise<boolean> {
-  const store = join(directory, STORE_NAME);
-  if (!hasProcessFiles(directory)) return false;
-  // Retry, because isLocked() in another process also locks the file in shared mode, for a moment.
-  for (let attempts = 1; await isLocked(store, true); attempts++) {
-    if (listProcesses(directory).length > 0) return true;
-    if (attempts === STORE_LOCK_ATTEMPTS_MAX) return !(await isLocked(store));
-    await sleepOneMs();
-  }
-  return false;
-}
-
-/** Returns what the lock file says about its holder, which may have died. Empty if there is no lock file. */
-export function lockHolderOf(directory: string): DirectoryHolder {
-  return readHolder(join(directory, LOCK_NAME));
 }
 
 /** Retries after system errors, because another process may be releasing the lock and deleting its files. */
@@ -107,57 +84,78 @@ async function withRetries<T>(directory: string, attempt: () => Promise<T>): Pro
 export class DirectoryLock {
   /** The real path of the directory. Symbolic links are resolved because they may change later. */
   readonly directory: string;
+  /** The lock on the store's file, if the directory has a store. Read-only outside this module. */
+  store: StoreLock | undefined;
   #lockFile: FileHandle | undefined;
-  #storeFile: FileHandle | undefined;
 
   constructor(directory: string, file: FileHandle) {
     this.directory = directory;
     this.#lockFile = file;
   }
 
-  /** Also locks the store's file and resolves to its identity. The lock and the identity survive a rename. */
+  /** Whether other processes had the store open with `processes: true` when it was locked. */
+  get isShared(): boolean {
+    return this.store?.isFirst === false;
+  }
+
+  /**
+   * Resolves to the identity of the store's file. If `name` is a new file that will replace the store, the
+   * lock moves to that file. The lock and the identity survive a rename.
+   *
+   * @param isExclusive False if the caller will share the store. If it is the first process to do so, other
+   *   processes cannot join until releaseDirectory().
+   */
   async lockStore(name = STORE_NAME, isExclusive = true): Promise<FileIdentity> {
-    const file = await open(join(this.directory, name), 'r+');
-    this.#storeFile = file;
-    for (let attempts = 1; !tryLock(file, isExclusive); attempts++) {
-      if (attempts === STORE_LOCK_ATTEMPTS_MAX) throw lockedError({}, this.directory);
-      await sleepOneMs();
+    if (name !== STORE_NAME || this.store === undefined) {
+      const replaced = this.store;
+      this.store = await StoreLock.take(this.directory, name, 'open');
+      // Windows cannot rename a file over an open file.
+      await replaced?.release();
+      // Without the lock file, another process may be creating a store as well.
+      if (this.store === undefined || !(await this.#hasLockFile()))
+        throw lockedError({}, this.directory);
     }
-    const { dev, ino } = await file.stat({ bigint: true });
-    return { dev, ino };
+    if (!isExclusive && this.store.isFirst) await this.store.forbidJoining();
+    return this.store.identity;
   }
 
   /** Changes the use that the lock file reports to other processes. */
   setUse(use: DirectoryUse): void {
-    if (this.#lockFile === undefined) return;
+    assert(this.#lockFile !== undefined, 'the directory is locked');
     ftruncateSync(this.#lockFile.fd);
     writeHolder(this.#lockFile, use);
   }
 
   /** Releases the lock. Other processes can take it once the promise resolves. Never rejects. */
-  release(): Promise<void> {
-    const storeFile = this.#storeFile;
-    this.#storeFile = undefined;
-    return this.#release(storeFile);
+  async release(): Promise<void> {
+    const { store } = this;
+    this.store = undefined;
+    // Unlock the store FIRST, so that the next holder of the lock file does not find the store locked.
+    await Promise.allSettled([store?.release(), this.#releaseLockFile()]);
   }
 
-  /** Like release(), but the store's file stays locked. */
-  releaseDirectory(): Promise<void> {
-    return this.#release(undefined);
+  /** Like release(), but the store's file stays locked, and other processes may join. */
+  async releaseDirectory(): Promise<void> {
+    this.store?.allowJoining();
+    await this.#releaseLockFile();
   }
 
-  async #release(storeFile: FileHandle | undefined): Promise<void> {
-    const lockFile = this.#lockFile;
-    this.#lockFile = undefined;
+  async #hasLockFile(file = this.#lockFile): Promise<boolean> {
     const path = join(this.directory, LOCK_NAME);
+    return file !== undefined && isSameFile(path, await file.stat({ bigint: true }));
+  }
+
+  async #releaseLockFile(): Promise<void> {
+    const file = this.#lockFile;
+    this.#lockFile = undefined;
+    if (file === undefined) return;
     try {
       // Delete the file BEFORE unlocking it. Afterwards it may belong to another holder.
-      if (lockFile && isSameFile(path, await lockFile.stat({ bigint: true }))) await unlink(path);
+      if (await this.#hasLockFile(file)) await unlink(join(this.directory, LOCK_NAME));
     } catch {
       // A leftover lock file is harmless: the next holder reuses it.
     }
-    // Unlock in one tick, the store first, so that the next holder does not find the store locked.
-    await Promise.allSettled([storeFile, lockFile].map((file) => file && unlockAndClose(file)));
+    await unlockAndClose(file).catch(() => {});
   }
 }
 
@@ -167,39 +165,50 @@ async function acquire(
   quietMs: number,
 ): Promise<DirectoryLock> {
   const path = join(directory, LOCK_NAME);
+  for (let checks = 1; isLingering(path); checks++) {
+    if (checks === NAME_READS_MAX) throw busyError({}, directory);
+    await sleepOneMs();
+  }
   if (isFolderLock(path)) {
     const holder = await removeDeadFolder(path, quietMs);
     if (holder !== undefined) throw lockedError(holder, directory);
   }
-  // Not 'a+': Windows cannot truncate a file that was opened for appending.
-  const file = await open(path, constants.O_RDWR | constants.O_CREAT);
+  const file = await open(path, WRITE_FLAGS).catch((error: unknown) => {
+    removeUnusable(path, error);
+    return open(path, WRITE_FLAGS);
+  });
   const lock = new DirectoryLock(directory, file);
   let hasLock = false;
   try {
+    const log = unlessMissing(() => statSync(join(directory, STORE_NAME)));
+    if (log?.isFile()) adoptFile(file.fd, log);
     for (let reads = 1; !tryClearAndLock(file); reads++) {
       const holder = readHolder(path);
-      if (holder.pid !== undefined || reads === NAME_READS_MAX)
-        throw lockedError(holder, directory);
+      if (holder.pid !== undefined || reads === NAME_READS_MAX) throw busyError(holder, directory);
       await sleepOneMs();
     }
     hasLock = true;
     // The previous holder may have deleted the file after this thread opened it.
     if (!isSameFile(path, await file.stat({ bigint: true })))
       throw new Error('the lock was released concurrently');
-    // If the store is locked exclusively, its holder's lock file was deleted, or the holder is releasing the
-    // lock right now.
-    if (await isLocked(join(directory, STORE_NAME))) throw lockedError({}, directory);
-    if (use !== 'join' && (await isShared(directory))) {
-      const pids = listProcesses(directory).map(({ pid }) => pid);
-      throw sharedError(directory, pids, use);
-    }
-    ftruncateSync(file.fd);
-    writeHolder(file, use);
+    lock.store = await StoreLock.take(directory, STORE_NAME, use);
+    lock.setUse(use);
     return lock;
   } catch (error) {
     if (hasLock) await lock.release();
     else await unlockAndClose(file);
     throw error;
+  }
+}
+
+/** On Windows, a deleted file keeps its name while it is open, and every call on that name fails. */
+function isLingering(path: string): boolean {
+  if (process.platform !== 'win32') return false;
+  try {
+    lstatSync(path);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM';
   }
 }
 
@@ -222,8 +231,4 @@ function tryClearAndLock(file: FileHandle): boolean {
   ftruncateSync(file.fd);
   unlock(file);
   return tryLock(file);
-}
-
-function sleepOneMs(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 1));
 }

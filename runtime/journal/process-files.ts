@@ -1,25 +1,43 @@
 /**
- * The files through which the processes that share a store know of each other:
+ * The files in which the processes that share a store publish their records: `processes/N` belongs to the
+ * process with the number N. The files are never synced.
  *
- *     processes/write-lock   locked exclusively by the thread that is writing to the store
- *     processes/0, 1, …      one file for each process, which holds its ProcessRecord
+ * Only the roster (process-roster.ts) says whether a process is alive. A record adds details, and may be
+ * missing, damaged or out of date at any time. A new process renames the file of a dead process, so opening
+ * needs no free disk space unless all files are in use.
  *
- * Every thread of a process locks that process's file in shared mode, so the file is unlocked only when none
- * of them can append any more. A new process takes over an unlocked file. The files are never deleted, so
- * opening needs no free disk space unless all of them are locked. Their contents mean nothing while unlocked,
- * and are never synced.
- *
- * A file holds a checksum (32 bit), a length (32 bit), and the record as JSON.
+ * A file holds a checksum (32 bit), a length (32 bit), and the record as JSON. The inode number of `log`
+ * seeds the checksum, so a file that was copied from another store is invalid.
  */
-import { closeSync, existsSync, openSync, readSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  fstatSync,
+  openSync,
+  readdirSync,
+  readSync,
+  renameSync,
+  writeSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { LivenessReport } from '../../shared-memory/process-table.ts';
-import { unlessMissing } from './disk-folder.ts';
-import { tryLockDescriptor, unlockDescriptor } from './system-lock.ts';
+import { AttributeRoster } from './attribute-roster.ts';
+import { type FileIdentity, isSameFile, unlessMissing } from './disk-folder.ts';
+import type { Ownership } from './file-ownership.ts';
+import type { ProcessRoster } from './process-roster.ts';
+import { RangeRoster } from './range-roster.ts';
+import {
+  adoptFile,
+  inFolder,
+  READ_FLAGS,
+  removeUnusable,
+  succeeds,
+  WRITE_FLAGS,
+} from './side-files.ts';
+import { STORE_NAME } from './store-file.ts';
+import { hasByteRanges, isRangeLocked, wholeFile } from './system-lock.ts';
 
 export const PROCESSES_NAME = 'processes';
-export const WRITE_LOCK_NAME = join(PROCESSES_NAME, 'write-lock');
 /** The longest interval between two heartbeats of a process. */
 export const HEARTBEAT_MS_MAX = 250;
 /** A process without a heartbeat for this long is reported as frozen. */
@@ -29,6 +47,7 @@ const [CHECKSUM_AT, LENGTH_AT, TEXT_AT] = [0, 4, 8];
 /** Enough for a report of the most threads that a process can have. */
 const RECORD_BYTES_MAX = 32 * 1024;
 const READS_MAX = 100;
+const UNKNOWN_PID = 0;
 const buffer = Buffer.alloc(RECORD_BYTES_MAX);
 
 /** What a process publishes about itself. */
@@ -39,8 +58,8 @@ export interface ProcessRecord {
   /** When the process opened the store, and when it wrote this record, according to Date.now(). */
   readonly openedAt: number;
   readonly writtenAt: number;
-  /** Changes with every record. */
-  readonly heartbeat: number;
+  /** When the process wrote this record, according to monotonicMs(). */
+  readonly heartbeatMs: number;
   /** Other processes may release what this process holds if its record stays unchanged for this long. */
   readonly leaseMs: number;
   /** The process no longer reads positions below this mark. */
@@ -52,7 +71,10 @@ export interface ProcessRecord {
 
 /** A process that has a store open with `processes: true`: an element of `tango.stats().processes`. */
 export interface ProcessStats {
-  /** The process id. A process in another container has the id that it has there. */
+  /**
+   * The process id. A process in another container has the id that it has there. This field and `openedAt`
+   * are 0 while the process's file in the store's directory cannot be read.
+   */
   readonly pid: number;
   /** The number that the store has given the process. It is unique among the processes that are listed. */
   readonly process: number;
@@ -62,59 +84,86 @@ export interface ProcessStats {
   readonly isFrozen: boolean;
 }
 
-export function processFilePath(directory: string, index: number): string {
-  return join(directory, PROCESSES_NAME, `${index}`);
+/** A store's directory, and the identity of its file. */
+interface Store {
+  readonly directory: string;
+  readonly file: FileIdentity;
 }
 
-/** Returns whether the store has ever been opened with `processes: true`. */
-export function hasProcessFiles(directory: string): boolean {
-  return existsSync(join(directory, PROCESSES_NAME));
+export function processFilePath(directory: string, process: number): string {
+  return join(directory, PROCESSES_NAME, `${process}`);
 }
 
-/** One process's file, opened without a lock. */
+/** Returns the roster of the store whose file is open as `descriptor`. */
+export function rosterOn(descriptor: number): ProcessRoster {
+  return hasByteRanges(descriptor) ? new RangeRoster(descriptor) : new AttributeRoster(descriptor);
+}
+
+/** One process's file. */
 export class ProcessFile {
   readonly #descriptor: number;
-  readonly #isWritable: boolean;
+  readonly #path: string;
+  readonly #process: number;
+  readonly #seed: number;
   #checksum: number | undefined;
   #record: ProcessRecord | undefined;
 
-  private constructor(descriptor: number, isWritable: boolean) {
-    this.#descriptor = descriptor;
-    this.#isWritable = isWritable;
+  private constructor({ directory, file }: Store, process: number, flags: number) {
+    this.#path = processFilePath(directory, process);
+    this.#process = process;
+    this.#seed = Number(BigInt.asUintN(32, file.ino));
+    this.#descriptor = openSync(this.#path, flags);
   }
 
-  /** Opens the file with this index, or returns undefined if there is none. */
-  static open(directory: string, index: number): ProcessFile | undefined {
-    const path = processFilePath(directory, index);
-    if (!existsSync(path)) return undefined;
-    try {
-      return unlessMissing(() => new ProcessFile(openSync(path, 'r+'), true));
-    } catch {
-      return unlessMissing(() => new ProcessFile(openSync(path, 'r'), false));
-    }
+  /** Opens a process's file for reading, or returns undefined if that fails for any reason. */
+  static open(store: Store, process: number): ProcessFile | undefined {
+    let file: ProcessFile | undefined;
+    succeeds(() => (file = new ProcessFile(store, process, READ_FLAGS)));
+    return file;
   }
 
-  /** Invalidates the record of a dead process, so that it is not listed once its file is taken over. */
-  static erase(directory: string, index: number): void {
-    const file = ProcessFile.open(directory, index);
-    if (file === undefined) return;
+  /** Opens this process's own file for writing, and creates it if necessary. Throws system errors. */
+  static claim(store: Store, process: number, log: Ownership): ProcessFile {
+    const file = inFolder(join(store.directory, PROCESSES_NAME), log, () => {
+      try {
+        return new ProcessFile(store, process, WRITE_FLAGS);
+      } catch (error) {
+        removeUnusable(processFilePath(store.directory, process), error);
+        return new ProcessFile(store, process, WRITE_FLAGS);
+      }
+    });
     try {
-      if (file.read() !== undefined)
-        writeSync(file.#descriptor, new Uint8Array(TEXT_AT), 0, TEXT_AT, 0);
-    } finally {
+      adoptFile(file.#descriptor, log);
+      return file;
+    } catch (error) {
       file.close();
+      throw error;
     }
   }
 
-  /** Returns the record. While a write is in progress, returns the record of the last call, if any. */
+  /** Renames a dead process's file, if there is one, for a new process. Only one caller may run at a time. */
+  static reuse(directory: string, process: number, alive: ReadonlySet<number>): void {
+    succeeds(() => {
+      const dead = readdirSync(join(directory, PROCESSES_NAME), { withFileTypes: true })
+        .filter((entry) => entry.isFile() && /^\d+$/.test(entry.name))
+        .map(({ name }) => Number(name))
+        .filter((number) => !alive.has(number));
+      if (dead.length === 0 || dead.includes(process)) return;
+      renameSync(processFilePath(directory, dead[0]), processFilePath(directory, process));
+    });
+  }
+
+  /** Returns the record. If the file has no valid record, as during a write, returns the last one, if any. */
   read(): ProcessRecord | undefined {
-    const count = readSync(this.#descriptor, buffer, 0, buffer.length, 0);
+    let count = 0;
+    succeeds(() => (count = readSync(this.#descriptor, buffer, 0, buffer.length, 0)));
     const checksum = buffer.readUInt32LE(CHECKSUM_AT);
     const end = TEXT_AT + buffer.readUInt32LE(LENGTH_AT);
     if (count < TEXT_AT || end > count || checksum === this.#checksum) return this.#record;
-    if (crc32(buffer.subarray(LENGTH_AT, end)) !== checksum) return this.#record;
+    if (crc32(buffer.subarray(LENGTH_AT, end), this.#seed) !== checksum) return this.#record;
     this.#checksum = checksum;
-    this.#record = JSON.parse(buffer.toString('utf8', TEXT_AT, end)) as ProcessRecord;
+    const record = JSON.parse(buffer.toString('utf8', TEXT_AT, end)) as ProcessRecord;
+    if (record.process === this.#process) this.#record = record;
     return this.#record;
   }
 
@@ -125,44 +174,60 @@ export class ProcessFile {
   }
 
   write(record: ProcessRecord): void {
-    const length = buffer.write(JSON.stringify(record), TEXT_AT);
-    buffer.writeUInt32LE(length, LENGTH_AT);
-    buffer.writeUInt32LE(crc32(buffer.subarray(LENGTH_AT, TEXT_AT + length)), CHECKSUM_AT);
-    for (let at = 0; at < TEXT_AT + length; ) {
-      at += writeSync(this.#descriptor, buffer, at, TEXT_AT + length - at, at);
-    }
+    const end = TEXT_AT + buffer.write(JSON.stringify(record), TEXT_AT);
+    buffer.writeUInt32LE(end - TEXT_AT, LENGTH_AT);
+    buffer.writeUInt32LE(crc32(buffer.subarray(LENGTH_AT, end), this.#seed), CHECKSUM_AT);
+    for (let at = 0; at < end; ) at += writeSync(this.#descriptor, buffer, at, end - at, at);
   }
 
-  /**
-   * Returns false if the process of the record that was read BEFORE this call has exited or closed the log.
-   * It may return true for such a process while another thread makes the same check. Without write
-   * permission the lock cannot be tested, and a process counts as alive while it writes heartbeats.
-   */
-  isInUse(): boolean {
-    if (!this.#isWritable) return this.#record !== undefined && !isFrozen(this.#record);
-    if (!tryLockDescriptor(this.#descriptor)) return true;
-    unlockDescriptor(this.#descriptor);
-    return false;
+  /** Returns true if the file has been deleted or replaced. Returns false if that cannot be determined. */
+  isDisplaced(): boolean {
+    let isSame = true;
+    succeeds(
+      () => (isSame = isSameFile(this.#path, fstatSync(this.#descriptor, { bigint: true }))),
+    );
+    return !isSame;
   }
 
   close(): void {
-    closeSync(this.#descriptor);
+    succeeds(() => closeSync(this.#descriptor));
   }
 }
 
 /** Returns the records of the processes that have the store open, in the order in which they opened it. */
 export function listProcesses(directory: string): ProcessRecord[] {
-  const records: ProcessRecord[] = [];
-  for (let index = 0; ; index++) {
-    const file = ProcessFile.open(directory, index);
-    if (file === undefined) return records.sort((a, b) => a.openedAt - b.openedAt);
-    try {
-      const record = file.readSettled();
-      if (record !== undefined && file.isInUse()) records.push(record);
-    } finally {
-      file.close();
-    }
+  const log = unlessMissing(() => openSync(join(directory, STORE_NAME), 'r'));
+  if (log === undefined) return [];
+  try {
+    // The roster means nothing if the store is locked exclusively. Attributes also outlive a restart of the
+    // machine, and are copied with the file, so they mean nothing unless the store is locked.
+    if (isRangeLocked(log, wholeFile(log))) return [];
+    if (!hasByteRanges(log) && !isRangeLocked(log, wholeFile(log), true)) return [];
+    return readProcesses({ directory, file: fstatSync(log, { bigint: true }) }, rosterOn(log));
+  } finally {
+    closeSync(log);
   }
+}
+
+/** Like listProcesses(), for a caller that shares the store. */
+export function readProcesses(store: Store, roster: ProcessRoster): ProcessRecord[] {
+  const records = roster.list().map((process) => {
+    const file = ProcessFile.open(store, process);
+    const record = file?.readSettled();
+    file?.close();
+    return record ?? unknownRecord(process);
+  });
+  return records.sort((a, b) => a.openedAt - b.openedAt);
+}
+
+/** Returns the process ids that are known. */
+export function pidsOf(records: readonly ProcessRecord[]): number[] {
+  return records.map(({ pid }) => pid).filter((pid) => pid !== UNKNOWN_PID);
+}
+
+function unknownRecord(process: number): ProcessRecord {
+  const times = { openedAt: 0, writtenAt: Date.now(), heartbeatMs: 0, leaseMs: 0 };
+  return { process, pid: UNKNOWN_PID, ...times, trimMark: 0, blocksWriters: false };
 }
 
 /** Returns true if the process has missed its heartbeats. It uses the wall clock, so it is only a hint. */

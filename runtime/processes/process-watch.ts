@@ -2,38 +2,61 @@
  * Publishes this process's record, and reads the other processes' records (process-files.ts). It runs in the
  * housekeeper's thread, which never waits for a flush, so a slow disk does not make the process look frozen.
  *
- * A process counts as dead once its file is unlocked, or once its record has not changed for its lease. Other
- * processes then release what it holds. A frozen process learns this from its own clock: it checks the lease
- * while it holds the write lock, so a change that relies on a lost application lock cannot follow that lock's
- * release in the log.
+ * A process counts as dead once it has left the roster, or once its lease has expired. Other processes then
+ * release what it holds. A frozen process learns this from its own clock: it checks the lease while it holds
+ * the write lock, so a change that relies on a lost application lock cannot follow that lock's release in the
+ * log.
+ *
+ * Each heartbeat renews the lease twice, and the lease has expired only if both copies say so:
+ *
+ *   in the record   by the monotonic clock, so that setting the time does no harm
+ *   in the roster   by the wall clock, so that a missing, stale or unwritable file does no harm
  */
 
+import { closeSync, fstatSync, openSync } from 'node:fs';
+import { join } from 'node:path';
+import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { LivenessReport, ProcessTable } from '../../shared-memory/process-table.ts';
 import { monotonicMs, setInterval } from '../../shared-memory/real-time.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
-import { isFull } from '../journal/journal-folder.ts';
-import { HEARTBEAT_MS_MAX, ProcessFile, type ProcessRecord } from '../journal/process-files.ts';
+import { isSameFile } from '../journal/disk-folder.ts';
+import {
+  HEARTBEAT_MS_MAX,
+  ProcessFile,
+  type ProcessRecord,
+  rosterOn,
+} from '../journal/process-files.ts';
+import type { ProcessRoster } from '../journal/process-roster.ts';
+import { succeeds } from '../journal/side-files.ts';
+import { STORE_NAME } from '../journal/store-file.ts';
+import { replacedError } from '../journal/store-lock.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { SessionSurvey } from '../recovery/session-survey.ts';
+import { OtherProcess } from './other-process.ts';
 import type { SharedStoreLocation } from './store-access.ts';
 
 /** The interval between two rounds. With the polling of sessions, a death takes effect within 100 ms. */
 const WATCH_MS = 25;
 const HEARTBEATS_PER_SESSION = 10;
 
-/** What this process knows about the process in one file. */
-interface Watched {
-  readonly file: ProcessFile;
-  record: ProcessRecord | undefined;
-  /** When `record` was first seen. */
-  seenMs: number;
-  /** Whether the process of `record` has exited. */
-  isDead: boolean;
-}
-
-export function heartbeatMsOf(sessionTimeoutMs: number): number {
-  return Math.min(HEARTBEAT_MS_MAX, sessionTimeoutMs / HEARTBEATS_PER_SESSION);
+/** Returns this process's record for the current time. */
+export function recordOf(
+  location: SharedStoreLocation,
+  sessionTimeoutMs: number,
+  trimMark: number,
+): ProcessRecord {
+  return {
+    process: location.process,
+    pid: process.pid,
+    openedAt: location.openedAt,
+    writtenAt: Date.now(),
+    heartbeatMs: monotonicMs(),
+    // A lease starts at the last heartbeat. Add one interval, so that it never ends before the timeout.
+    leaseMs: sessionTimeoutMs + intervalMsOf(sessionTimeoutMs),
+    trimMark,
+    blocksWriters: false,
+  };
 }
 
 /** Runs a ProcessWatch on this thread's event loop, until the thread exits. */
@@ -47,7 +70,8 @@ export function watchProcesses(
       watch.round();
     } catch (error) {
       // The next round tries again. If the failure lasts, this process's lease expires.
-      if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+      const isSystemError = (error as NodeJS.ErrnoException).syscall !== undefined;
+      if (!isSystemError && !(error instanceof TangoError)) throw error;
     }
   };
   round();
@@ -60,11 +84,13 @@ export class ProcessWatch {
   readonly #table: ProcessTable;
   readonly #progress: StoreProgress;
   readonly #survey: SessionSurvey;
-  readonly #files: Watched[] = [];
-  /** The newest process when the files were last opened. Only a process that joins adds a file. */
-  #openedFor = -1;
+  readonly #others = new Map<number, OtherProcess>();
+  /** The store's file, which the first round opens. */
+  #log: { readonly descriptor: number; readonly roster: ProcessRoster } | undefined;
+  /** The newest process when the roster was last listed. Only a process that joins adds to the roster. */
+  #listedFor = -1;
+  #file: ProcessFile | undefined;
   #own: ProcessRecord | undefined;
-  #writtenMs = Number.NEGATIVE_INFINITY;
   #nextSurveyMs = 0;
   /** The last value of StoreProgress.holding() (an acquisition of the write lock), and when it appeared. */
   #holding = { value: 0, sinceMs: 0 };
@@ -81,25 +107,28 @@ export class ProcessWatch {
     this.#survey = new SessionSurvey(client);
   }
 
-  /** Throws system errors. */
+  /** Throws only if the store's own file fails. */
   round(): void {
-    const { directory } = this.#location;
-    // Read the trim mark FIRST, and the files last. A process that joins later has no lower trim mark.
+    const { descriptor, roster } = (this.#log ??= openLog(this.#location));
+    // Read the trim mark FIRST, and the roster last. A process that joins later has no lower trim mark.
     const trimMark = this.#client.memory.sequencer.trimMark();
     const newest = this.#table.newest();
-    while (newest !== this.#openedFor) {
-      const file = ProcessFile.open(directory, this.#files.length);
-      if (file === undefined) this.#openedFor = newest;
-      else this.#files.push({ file, record: undefined, seenMs: 0, isDead: false });
+    const own = this.#publishOwn(trimMark, descriptor, roster);
+    if (newest !== this.#listedFor) {
+      for (const number of roster.list()) {
+        if (number === own.process || this.#others.has(number)) continue;
+        this.#others.set(number, new OtherProcess(this.#location, number, roster));
+      }
+      this.#listedFor = newest;
     }
-    this.#publishOwn(trimMark);
-    const alive = new Map<number, LivenessReport | undefined>();
+    const alive = new Map<number, LivenessReport | undefined>([[own.process, own.threads]]);
     let retainedFrom = trimMark;
-    for (const [index, watched] of this.#files.entries()) {
-      const record = index === this.#location.index ? this.#own : this.#readIfAlive(watched);
-      if (record === undefined) continue;
-      alive.set(record.process, record.threads);
-      retainedFrom = Math.min(retainedFrom, record.trimMark);
+    for (const [number, other] of this.#others) {
+      const state = other.poll();
+      if (state === 'exited') this.#others.delete(number);
+      if (state !== 'alive') continue;
+      alive.set(number, other.threads);
+      retainedFrom = Math.min(retainedFrom, other.trimMark);
     }
     this.#progress.setRetainedFrom(retainedFrom);
     const text = JSON.stringify([newest, ...alive]);
@@ -108,45 +137,55 @@ export class ProcessWatch {
   }
 
   close(): void {
-    for (const { file } of this.#files.splice(0)) file.close();
+    for (const other of this.#others.values()) other.close();
+    this.#file?.close();
+    if (this.#log === undefined) return;
+    this.#log.roster.close();
+    closeSync(this.#log.descriptor);
   }
 
-  #readIfAlive(watched: Watched): ProcessRecord | undefined {
-    // Read the clock BEFORE the file to decide that the lease is over, and AFTER it to start the lease.
+  /** Publishes this process's record if it has changed, or if a heartbeat is due. Returns the record. */
+  #publishOwn(trimMark: number, log: number, roster: ProcessRoster): ProcessRecord {
+    const before = this.#own;
+    const { sessionTimeoutMs } = this.#client.times;
     const nowMs = monotonicMs();
-    const record = watched.file.read();
-    if (record !== watched.record)
-      Object.assign(watched, { record, seenMs: monotonicMs(), isDead: false });
-    if (record === undefined || watched.isDead) return undefined;
-    watched.isDead = !watched.file.isInUse();
-    return watched.isDead || nowMs - watched.seenMs > record.leaseMs ? undefined : record;
-  }
-
-  /** Writes this process's record if it has changed, or if a heartbeat is due. */
-  #publishOwn(trimMark: number): void {
-    const { file } = this.#files[this.#location.index];
-    const before = (this.#own ??= file.readSettled());
-    if (before === undefined) return;
-    const nowMs = monotonicMs();
-    const heartbeatMs = heartbeatMsOf(this.#client.times.sessionTimeoutMs);
     const threads = this.#report(nowMs);
     const blocksWriters = this.#blocksWriters(nowMs);
     const isSame =
-      trimMark === before.trimMark && JSON.stringify(threads) === JSON.stringify(before.threads);
-    if (isSame && nowMs + WATCH_MS < this.#writtenMs + heartbeatMs) return;
+      trimMark === before?.trimMark && JSON.stringify(threads) === JSON.stringify(before.threads);
+    if (isSame && nowMs + WATCH_MS < before.heartbeatMs + intervalMsOf(sessionTimeoutMs))
+      return before;
     const record = {
-      ...before,
-      heartbeat: before.heartbeat + 1,
-      writtenAt: Date.now(),
-      trimMark,
+      ...recordOf(this.#location, sessionTimeoutMs, trimMark),
       blocksWriters,
       threads,
     };
-    this.#own = writeRecord(file, record);
-    this.#writtenMs = nowMs;
-    // Check AFTER the write: until then, other processes may have found that the lease was over.
+    this.#own = record;
+    const isRenewed = roster.tryRenew(record.process, record.writtenAt + record.leaseMs);
+    // On a full disk, the record may fit only without the threads.
+    const isWritten =
+      this.#write(record, log) || this.#write({ ...record, threads: undefined }, log);
+    if (!isRenewed && !isWritten) return record;
+    // Check AFTER the renewal: until then, other processes may have found that the lease was over.
     if (this.#table.isCutOff()) this.#survey.endAllSessions();
     this.#table.setSafeUntil(nowMs + record.leaseMs);
+    return record;
+  }
+
+  /** Writes the record, in a new file if the old file was deleted or replaced. Returns false on failure. */
+  #write(record: ProcessRecord, log: number): boolean {
+    const location = this.#location;
+    if (this.#file?.isDisplaced()) {
+      this.#file.close();
+      this.#file = undefined;
+    }
+    const hasNotFailed = succeeds(() => {
+      // If `log` is gone too, the directory is being deleted, or belongs to another store.
+      if (!this.#file && isSameFile(join(location.directory, STORE_NAME), location.file))
+        this.#file = ProcessFile.claim(location, location.process, fstatSync(log));
+      this.#file?.write(record);
+    });
+    return hasNotFailed && this.#file !== undefined;
   }
 
   #report(nowMs: number): LivenessReport | undefined {
@@ -167,13 +206,19 @@ export class ProcessWatch {
   }
 }
 
-/** Writes the record and returns it. On a full disk, it leaves out the threads, which may not fit. */
-function writeRecord(file: ProcessFile, record: ProcessRecord): ProcessRecord {
+/** Returns the interval between two heartbeats. */
+function intervalMsOf(sessionTimeoutMs: number): number {
+  return Math.min(HEARTBEAT_MS_MAX, sessionTimeoutMs / HEARTBEATS_PER_SESSION);
+}
+
+function openLog({ directory, file }: SharedStoreLocation) {
+  const descriptor = openSync(join(directory, STORE_NAME), 'r+');
   try {
-    file.write(record);
-    return record;
+    const { dev, ino } = fstatSync(descriptor, { bigint: true });
+    if (dev !== file.dev || ino !== file.ino) throw replacedError(directory);
+    return { descriptor, roster: rosterOn(descriptor) };
   } catch (error) {
-    if (!isFull(error as Error) || record.threads === undefined) throw error;
-    return writeRecord(file, { ...record, threads: undefined });
+    closeSync(descriptor);
+    throw error;
   }
 }

@@ -4,47 +4,33 @@
  *
  *   the first process   recovers, creates or resizes the store, exactly as without `processes`
  *   a later process     finds the end of the store without stopping the others, and changes no size
- *   both                take a process file and a process number, and write a batch that records the number
+ *   both                enter the roster with a new process number, and write a batch that records it
  *
  * The last process to close the store records that no further position has been granted. Without that
  * batch, the next process assumes a power loss, and turns the grant window into junk.
  */
-import { mkdirSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
-import { join } from 'node:path';
+import { fstatSync } from 'node:fs';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { monotonicMs, performance, setTimeout } from '../../shared-memory/real-time.ts';
 import type { FoundBatch } from '../journal/batch.ts';
-import { holderOf, isShared, lockHolderOf } from '../journal/directory-lock.ts';
+import { busyError } from '../journal/directory-holder.ts';
 import { DiskStore, type Recovered } from '../journal/disk-store.ts';
-import {
-  FROZEN_MS,
-  listProcesses,
-  PROCESSES_NAME,
-  ProcessFile,
-  processFilePath,
-  WRITE_LOCK_NAME,
-} from '../journal/process-files.ts';
-import {
-  acquireDirectory,
-  directoryError,
-  type StoreDirectory,
-} from '../journal/store-directory.ts';
+import { FROZEN_MS, ProcessFile, readProcesses } from '../journal/process-files.ts';
+import { NO_JOINING } from '../journal/process-roster.ts';
+import { directoryError, type StoreDirectory } from '../journal/store-directory.ts';
 import type { StoreFile } from '../journal/store-file.ts';
-import { tryLock, unlock, unlockAndClose } from '../journal/system-lock.ts';
+import { openWriteLock, type StoreLock, type WriteLock } from '../journal/store-lock.ts';
+import { waitForDirectory } from '../journal/wait-for-directory.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
-import { heartbeatMsOf, ProcessWatch } from './process-watch.ts';
-import { lockShared, type SharedStoreLocation } from './store-access.ts';
+import { ProcessWatch, recordOf } from './process-watch.ts';
+import type { SharedStoreLocation } from './store-access.ts';
 import { nextProcessNumber, StoreMember, setProcessNumber } from './store-member.ts';
 import { blockedError } from './write-turns.ts';
 
-/** How long to wait for other processes to finish opening the store. The first one has to verify it. */
-const JOIN_MS_MAX = 60_000;
-const JOIN_POLL_MS = 2;
 /** How long close() waits for the write lock. Without the lock, it only flushes the file. */
 const CLOSE_LOCK_MS = 200;
 
@@ -59,17 +45,14 @@ export class SharedStore {
   #calledMs = 0;
   /** The `signal` option of open(). It ends the wait in #join(). */
   #signal: AbortSignal | undefined;
-  #writeLock: FileHandle | undefined;
-  #processFile: FileHandle | undefined;
-  /** This process's number, and the index of its file. */
-  #own: { readonly process: number; readonly index: number } | undefined;
+  #writeLock: WriteLock | undefined;
   /** Set once this process has begun to join. */
   #member: StoreMember | undefined;
 
-  private constructor(disk: DiskStore, directory: StoreDirectory, isFirst: boolean) {
+  private constructor(disk: DiskStore, directory: StoreDirectory) {
     this.#disk = disk;
     this.#directory = directory;
-    this.#isFirst = isFirst;
+    this.#isFirst = !directory.lock.isShared;
   }
 
   /** Creates and locks the directory. Rejects with ERR_LOCKED if the store is open without `processes`. */
@@ -80,18 +63,13 @@ export class SharedStore {
       path,
       options,
       false,
-      async () => (directory = await acquireToJoin(path, options.signal)),
+      async () => (directory = await waitForDirectory(path, ['join'], options.signal)),
     );
     assert(directory !== undefined, 'the directory is locked');
-    try {
-      const store = new SharedStore(disk, directory, !(await isShared(directory.path)));
-      store.#calledMs = calledMs;
-      store.#signal = options.signal;
-      return store;
-    } catch (error) {
-      await disk.close();
-      throw directoryError(directory.path, error);
-    }
+    const store = new SharedStore(disk, directory);
+    store.#calledMs = calledMs;
+    store.#signal = options.signal;
+    return store;
   }
 
   /** See DiskStore.optionsFor(). */
@@ -115,27 +93,20 @@ export class SharedStore {
       const recovered = this.#isFirst
         ? await this.#loadAsFirst(memory, options)
         : await this.#loadAsLater(memory, options);
-      const { file } = this.#disk;
-      const { process, index } = this.#registered();
-      assert(file !== undefined, 'the store has been read');
-      this.location = { directory: path, file, process, index };
-      setProcessNumber(memory, process, this.#joined?.cursor.last.number ?? 0);
+      const location = this.#registered();
+      setProcessNumber(memory, location.process, this.#joined?.cursor.last.number ?? 0);
+      // The other threads open the store by its final name, so a new file has to be installed now.
+      if (this.#disk.isTemporary) await this.#commit(memory);
       // Fill the process table now, because the first objects may be opened before the housekeeper runs.
-      const watch = new ProcessWatch(
-        { memory, times: { ...DEFAULT_TIMES, ...options } },
-        this.location,
-      );
+      const watch = new ProcessWatch({ memory, times: { ...DEFAULT_TIMES, ...options } }, location);
       try {
         watch.round();
       } finally {
         watch.close();
       }
-      // The other threads open the store by its final name, so a new file has to be installed now.
-      if (this.#disk.isTemporary) await this.#commit(memory);
       if (this.#joined !== undefined) await lock.releaseDirectory();
       return { ...recovered, ms: performance.now() - startedMs };
     } catch (error) {
-      await lock.releaseDirectory();
       throw directoryError(path, error);
     }
   }
@@ -163,13 +134,9 @@ export class SharedStore {
     } catch (error) {
       failure = error;
     }
-    // Unlock in one tick, so that the next process does not find the store shared but without processes.
-    const handles = [this.#processFile, this.#writeLock];
-    [this.#member, this.#processFile, this.#writeLock] = [undefined, undefined, undefined];
-    await Promise.allSettled([
-      ...handles.map((file) => file && unlockAndClose(file)),
-      this.#disk.close(),
-    ]);
+    const writeLock = this.#writeLock;
+    [this.#member, this.#writeLock] = [undefined, undefined];
+    await Promise.allSettled([writeLock?.close(), this.#disk.close()]);
     return failure;
   }
 
@@ -183,9 +150,15 @@ export class SharedStore {
     return store;
   }
 
-  #registered(): { readonly process: number; readonly index: number } {
-    assert(this.#own !== undefined, 'the process has a number');
-    return this.#own;
+  get #lock(): StoreLock {
+    const { store } = this.#directory.lock;
+    assert(store !== undefined, 'the store is locked');
+    return store;
+  }
+
+  #registered(): SharedStoreLocation {
+    assert(this.location !== undefined, 'the process has a number');
+    return this.location;
   }
 
   /** Makes the first process's first writes to the store. */
@@ -196,89 +169,73 @@ export class SharedStore {
 
   async #loadAsFirst(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const recovered = await this.#disk.fill(memory, options);
-    const index = await this.#takeProcessFile();
-    this.#register(index, options, {
+    const location = this.#writeFirstRecord(options, {
       threads: memory.threads.lastIncarnation(),
       trimMark: memory.sequencer.trimMark(),
     });
+    await this.#lock.enter(location.process);
+    this.#lock.share();
+    this.location = location;
     return recovered;
   }
 
   async #loadAsLater(memory: LogMemory, options: LogOptions): Promise<Recovered> {
-    const index = await this.#takeProcessFile();
+    const { roster, directoryId } = this.#lock;
     // Write the process record under the write lock, so that no segment above its trim mark is reused later.
-    const member = await this.#join(memory, (last) => this.#register(index, options, last));
+    const member = await this.#join(memory, (last) => {
+      // Write the record BEFORE entering, so that no process reads that of an earlier holder of the number.
+      const location = this.#writeFirstRecord(options, last);
+      if (!roster.tryEnter(location.process, directoryId)) return undefined;
+      // Check AFTER entering: a migration forbids joining, and THEN lists the processes.
+      if (roster.isAlive(NO_JOINING)) throw busyError({}, location.directory);
+      this.location = location;
+      return location.process;
+    });
     return this.#disk.fill(memory, options, member.contents());
   }
 
-  /** Locks the first process file that is not in use, creating it if necessary, and returns its index. */
-  async #takeProcessFile(): Promise<number> {
-    const { path } = this.#directory;
-    mkdirSync(join(path, PROCESSES_NAME), { recursive: true });
-    this.#writeLock = await open(join(path, WRITE_LOCK_NAME), 'a+');
-    for (let index = 0; ; index++) {
-      const file = await open(processFilePath(path, index), 'a+');
-      this.#processFile = file;
-      if (tryLock(file)) {
-        ProcessFile.erase(path, index);
-        // No other process takes the file in between, because this process has the directory's lock.
-        unlock(file);
-        await lockShared(file);
-        return index;
-      }
-      await file.close();
-    }
-  }
-
-  /** Writes this process's record. Returns its number: the first free number after the one in `last`. */
-  #register(
-    index: number,
+  /** Chooses the first free process number after the one in `last`, and writes this process's record. */
+  #writeFirstRecord(
     { sessionTimeoutMs }: LogOptions,
     last: { threads: number; trimMark: number },
-  ): number {
-    const { path } = this.#directory;
-    const taken = new Set(listProcesses(path).map(({ process }) => process));
-    const number = nextProcessNumber(last.threads, taken);
-    // A lease starts at the last heartbeat. Add one interval, so that it never ends before the timeout.
-    const leaseMs = sessionTimeoutMs + heartbeatMsOf(sessionTimeoutMs);
-    const now = Date.now();
-    const file = ProcessFile.open(path, index);
+  ): SharedStoreLocation {
+    const { path: directory } = this.#directory;
+    const { file: log, identity, roster, directoryId } = this.#lock;
+    const alive = new Set(roster.list());
+    const process = nextProcessNumber(last.threads, alive);
+    const location = { directory, directoryId, file: identity, process, openedAt: Date.now() };
+    ProcessFile.reuse(directory, process, alive);
+    const file = ProcessFile.claim(location, process, fstatSync(log.fd));
     try {
-      file?.write({
-        process: number,
-        pid: process.pid,
-        openedAt: now,
-        writtenAt: now,
-        heartbeat: 0,
-        leaseMs,
-        trimMark: last.trimMark,
-        blocksWriters: false,
-      });
+      file.write(recordOf(location, sessionTimeoutMs, last.trimMark));
     } finally {
-      file?.close();
+      file.close();
     }
-    this.#own = { process: number, index };
-    return number;
+    return location;
   }
 
   /** Waits for the write lock, and joins the store. See StoreMember.tryJoin(). */
-  async #join(memory: LogMemory, numberOf: (last: FoundBatch) => number): Promise<StoreMember> {
-    const handle = this.#writeLock;
-    assert(handle !== undefined, 'the process has opened its files');
-    const writeLock = { tryLock: () => tryLock(handle), unlock: () => unlock(handle) };
+  async #join(
+    memory: LogMemory,
+    numberOf: (last: FoundBatch) => number | undefined,
+  ): Promise<StoreMember> {
+    const { path: directory } = this.#directory;
+    const { file, identity, roster, directoryId } = this.#lock;
+    const writeLock = await openWriteLock(file, { directory, directoryId });
+    this.#writeLock = writeLock;
     const member = new StoreMember({ store: this.#store, memory, writeLock, now: monotonicMs });
     this.#member = member;
     const tryJoin = (): boolean => member.tryJoin(() => numberOf(member.cursor.last));
     const leftMs = this.#calledMs + DEFAULT_TIMES.operationMs - performance.now();
     if (await retryFor(Math.max(leftMs, FROZEN_MS), tryJoin, this.#signal)) return member;
-    throw blockedError(listProcesses(this.#directory.path));
+    throw blockedError(readProcesses({ directory, file: identity }, roster));
   }
 
   async #leave(member: StoreMember): Promise<void> {
     if (!member.beginLeaving()) return;
     const { process } = this.#registered();
     const hasOtherProcesses = (): boolean =>
-      listProcesses(this.#directory.path).some((other) => other.process !== process);
+      this.#lock.roster.list().some((other) => other !== process);
     await retryFor(CLOSE_LOCK_MS, () => member.tryLeave(hasOtherProcesses));
     member.sync();
   }
@@ -295,21 +252,6 @@ async function retryFor(
     if (performance.now() >= endMs) return false;
   }
   return true;
-}
-
-/** Locks the directory. Waits for processes that are opening the store, but not for an exclusive holder. */
-async function acquireToJoin(path: string, signal?: AbortSignal): Promise<StoreDirectory> {
-  const endMs = performance.now() + JOIN_MS_MAX;
-  for (; ; await sleep(JOIN_POLL_MS)) {
-    try {
-      return await acquireDirectory(path, 'join');
-    } catch (error) {
-      if (!(error instanceof TangoError) || error.code !== 'ERR_LOCKED') throw error;
-      const { use = 'join' } = lockHolderOf(path);
-      if (use !== 'join' || performance.now() >= endMs || (await holderOf(path))) throw error;
-      if (signal?.aborted) throw abortedError(signal);
-    }
-  }
 }
 
 function sleep(ms: number): Promise<void> {

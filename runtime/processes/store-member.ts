@@ -14,17 +14,12 @@ import {
   type JournalContents,
   rewriteUnsynced,
 } from '../journal/journal-reader.ts';
+import { PROCESS_MAX } from '../journal/process-roster.ts';
 import { copiesIn, segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
 import { segmentOffset } from '../journal/segments.ts';
 import { STORE_NAME, type StoreFile } from '../journal/store-file.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreWriter } from './store-writer.ts';
-
-/**
- * The highest process number. It leaves 67 million incarnations for processes that open the store without
- * `processes: true`.
- */
-export const PROCESS_MAX = 2 ** 15 - 2 ** 10;
 
 export interface MemberParts {
   readonly store: StoreFile;
@@ -54,17 +49,20 @@ export class StoreMember {
 
   /**
    * Writes and syncs the batch that records this process's number. Returns false if it cannot do so yet.
-   * @param numberOf Returns the number. It is called with the lock, and with the cursor at the store's end.
+   * @param numberOf Returns the number, or undefined if the attempt has to be repeated. It is called with the
+   *   lock, and with the cursor at the store's end.
    */
-  tryJoin(numberOf: () => number): boolean {
+  tryJoin(numberOf: () => number | undefined): boolean {
     const { file, shape } = this.#parts.store;
     this.#tryWithLock(() => {
       if (!this.#writer.mayJoin()) return;
+      const number = numberOf();
+      if (number === undefined) return;
       // A sync does not report a failure from before this process opened the file, so write again what such
       // a failure may have lost.
       const copies = copiesIn(this.cursor.segments.read());
       rewriteUnsynced(file, shape, { ...this.contents().end, copies });
-      const threads = firstIncarnation(numberOf() + 1) - 1;
+      const threads = firstIncarnation(number + 1) - 1;
       this.#writer.writeEmpty({ threads, hasNoTrims: this.cursor.last.hasNoTrims === true });
       this.hasJoined = true;
     });

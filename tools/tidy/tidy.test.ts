@@ -65,7 +65,10 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/journal/directory-lock.ts',
   'runtime/journal/folder-lock.ts',
   'runtime/journal/migration-lock.ts',
+  'runtime/journal/side-files.ts',
+  'runtime/journal/store-lock.ts',
   'runtime/journal/system-lock.ts',
+  'runtime/journal/wait-for-directory.ts',
   // Injects the real clock, randomness and storage into the runtime.
   'runtime/open.ts',
   'runtime/log/closing.ts',
@@ -77,6 +80,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/journal/store-directory.ts',
   // Open, watch and list the files of a shared store. The protocol reaches them through StoreAccess.
   'runtime/journal/process-files.ts',
+  'runtime/processes/other-process.ts',
   'runtime/processes/process-watch.ts',
   'runtime/processes/shared-store.ts',
   'runtime/processes/store-access.ts',

@@ -1,20 +1,15 @@
 /** Tests opening and closing a store with `processes: true`. `OPENS=` sets the number of repeated opens. */
 import { existsSync, readdirSync, readlinkSync, realpathSync } from 'node:fs';
-import { open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { sequencerActor } from '../../../actors/actor-ids.ts';
 import { allocateLog, LogMemory } from '../../../actors/log-memory.ts';
 import { firstProjection } from '../../../actors/projection.ts';
-import {
-  PROCESSES_NAME,
-  processFilePath,
-  WRITE_LOCK_NAME,
-} from '../../../runtime/journal/process-files.ts';
-import { tryLock, unlockAndClose } from '../../../runtime/journal/system-lock.ts';
+import { readHolder } from '../../../runtime/journal/directory-holder.ts';
+import { PROCESSES_NAME } from '../../../runtime/journal/process-files.ts';
+import { PROCESS_MAX } from '../../../runtime/journal/process-roster.ts';
 import { checkOpenOptions, type OpenOptions } from '../../../runtime/options/open-options.ts';
 import { SharedStore } from '../../../runtime/processes/shared-store.ts';
-import { PROCESS_MAX } from '../../../runtime/processes/store-member.ts';
 import { firstIncarnation } from '../../../shared-memory/process-table.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
@@ -48,19 +43,14 @@ test('rejects invalid options without creating the directory', async () => {
 
 test('aborts an open that waits for the write lock', async () => {
   const first = await shared.open();
-  const writeLock = await openFile(join(shared.directory, WRITE_LOCK_NAME), 'r+');
-  try {
-    await until('the write lock is free', () => tryLock(writeLock));
+  await shared.withWriteLock(async () => {
     const controller = new AbortController();
     const failure = failureOf(shared.open({ signal: controller.signal }));
-    await until('the open has a process file', () =>
-      existsSync(processFilePath(shared.directory, 1)),
-    );
+    const lockFile = join(shared.directory, 'lock');
+    await until('the open has locked the directory', () => readHolder(lockFile).use === 'join');
     controller.abort();
     assert.match(await failure, /^ERR_ABORTED: /);
-  } finally {
-    await unlockAndClose(writeLock);
-  }
+  });
   await shared.open();
   assert.is(first.stats().processes?.length, 2);
 });

@@ -8,9 +8,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { suite, type Test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { WRITE_LOCK_NAME } from '../../../runtime/journal/process-files.ts';
 import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
-import { tryLock, unlockAndClose } from '../../../runtime/journal/system-lock.ts';
+import { directoryIdOf, openWriteLock } from '../../../runtime/journal/store-lock.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
@@ -76,13 +75,20 @@ export class SharedDirectory {
   }
 
   /** Stops a process at a moment when it does not hold the write lock. */
-  async stopOutsideWrite(peer: Peer): Promise<void> {
-    const writeLock = await openFile(join(this.directory, WRITE_LOCK_NAME), 'r+');
+  stopOutsideWrite(peer: Peer): Promise<void> {
+    return this.withWriteLock(() => peer.stop());
+  }
+
+  /** Holds the store's write lock during `action`. */
+  async withWriteLock(action: () => Promise<unknown>): Promise<void> {
+    const { directory } = this;
+    const log = await openFile(join(directory, STORE_NAME), 'r+');
+    const lock = await openWriteLock(log, { directory, directoryId: directoryIdOf(directory) });
     try {
-      await until('the write lock is free', () => tryLock(writeLock));
-      await peer.stop();
+      await until('the write lock is free', () => lock.tryLock());
+      await action().finally(lock.unlock);
     } finally {
-      await unlockAndClose(writeLock);
+      await Promise.all([lock.close(), log.close()]);
     }
   }
 

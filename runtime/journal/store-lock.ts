@@ -1,0 +1,209 @@
+/**
+ * The locks on a store's file. They alone decide which processes may use the store, and which thread may
+ * write to it, so the result is the same through every link, and whatever happens to the other files.
+ *
+ *   the file as a whole   exclusive without `processes: true`, and while the first process reads the store;
+ *                         otherwise shared, by every thread
+ *   the write lock        the next byte. On macOS it is a lock on the store's directory, which cannot be
+ *                         deleted without the store
+ *   the roster            process-roster.ts
+ */
+import { statSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { TangoError } from '../../common/tango-error.ts';
+import { setTimeout } from '../../shared-memory/real-time.ts';
+import {
+  busyError,
+  type DirectoryUse,
+  earlierVersionError,
+  lockedError,
+  otherDirectoryError,
+  sharedError,
+} from './directory-holder.ts';
+import { type FileIdentity, isSameFile } from './disk-folder.ts';
+import { pidsOf, readProcesses, rosterOn } from './process-files.ts';
+import { NO_JOINING, type ProcessRoster } from './process-roster.ts';
+import {
+  type ByteRange,
+  downgrade,
+  FILE_BYTE,
+  hasByteRanges,
+  openIfExists,
+  tryLock,
+  tryLockRange,
+  unlock,
+  unlockAndClose,
+  unlockRange,
+  wholeFile,
+} from './system-lock.ts';
+
+/**
+ * How many times to try a lock, 1 ms apart. An attempt can fail because another process is testing the lock,
+ * or is in the middle of closing the store.
+ */
+const ATTEMPTS_MAX = 1000;
+/** The same, while the file is locked exclusively. A killed process releases its locks one by one. */
+const EXCLUSIVE_ATTEMPTS_MAX = 20;
+
+/** One thread's access to the write lock of a shared store. */
+export interface WriteLock {
+  /** Takes the write lock, or returns false if another thread of any process has it. */
+  tryLock(): boolean;
+  unlock(): void;
+  close(): Promise<void>;
+}
+
+/** The lock that the log's owner, or a tool, holds on a store's file. */
+export class StoreLock {
+  readonly file: FileHandle;
+  readonly identity: FileIdentity;
+  readonly roster: ProcessRoster;
+  readonly directoryId: number;
+  /** Whether no other process had the store open. */
+  isFirst = false;
+  readonly #directory: string;
+
+  private constructor(directory: string, file: FileHandle, identity: FileIdentity) {
+    this.#directory = directory;
+    this.file = file;
+    this.identity = identity;
+    this.roster = rosterOn(file.fd);
+    this.directoryId = directoryIdOf(directory);
+  }
+
+  /**
+   * Locks the file exclusively. For the use 'join', it joins other processes that share the store, with a
+   * shared lock. Resolves to undefined if there is no such file. Rejects with ERR_LOCKED or a system error.
+   */
+  static async take(directory: string, name: string, use: DirectoryUse) {
+    const path = join(directory, name);
+    const file = await openIfExists(path, 'r+');
+    if (file === undefined) return undefined;
+    try {
+      const { dev, ino } = await file.stat({ bigint: true });
+      const lock = new StoreLock(directory, file, { dev, ino });
+      await lock.#acquire(use);
+      if (!isSameFile(path, lock.identity)) throw new Error('the store was replaced concurrently');
+      return lock;
+    } catch (error) {
+      await unlockAndClose(file);
+      throw error;
+    }
+  }
+
+  /** Prevents other processes from joining, until allowJoining() or release(). */
+  async forbidJoining(): Promise<void> {
+    if (this.isFirst) this.roster.reset();
+    await this.enter(NO_JOINING);
+  }
+
+  allowJoining(): void {
+    this.roster.leave(NO_JOINING);
+  }
+
+  /** Enters a number in the roster. Rejects with ERR_LOCKED if a stopped process is testing that number. */
+  async enter(process: number): Promise<void> {
+    for (let attempts = 1; !this.roster.tryEnter(process, this.directoryId); attempts++) {
+      if (attempts === ATTEMPTS_MAX) throw lockedError({}, this.#directory);
+      await sleepOneMs();
+    }
+  }
+
+  /** Turns the first process's exclusive lock into a shared lock. Call it AFTER entering the roster. */
+  share(): void {
+    downgrade(this.file);
+  }
+
+  /** Releases all locks before it returns. The promise resolves once the file is closed. */
+  async release(): Promise<void> {
+    try {
+      this.roster.close();
+    } finally {
+      await unlockAndClose(this.file);
+    }
+  }
+
+  async #acquire(use: DirectoryUse): Promise<void> {
+    for (let attempts = 1, exclusiveAttempts = 0; !tryLock(this.file); attempts++) {
+      if (tryLock(this.file, false)) {
+        if (this.#mayJoin(use)) return;
+        unlock(this.file);
+        // Earlier versions lock the file in shared mode, but are not in the roster.
+        if (attempts >= ATTEMPTS_MAX) throw earlierVersionError(this.#directory);
+      } else if (++exclusiveAttempts === EXCLUSIVE_ATTEMPTS_MAX) {
+        throw lockedError({}, this.#directory);
+      }
+      await sleepOneMs();
+    }
+    this.isFirst = true;
+  }
+
+  /** Returns false if the roster is empty. Throws ERR_LOCKED if the caller must not join its processes. */
+  #mayJoin(use: DirectoryUse): boolean {
+    const { roster } = this;
+    const directory = this.#directory;
+    if (roster.list().length === 0) return false;
+    if (roster.hasOtherDirectory(this.directoryId)) throw otherDirectoryError(directory);
+    if (use !== 'join') {
+      const pids = pidsOf(readProcesses({ directory, file: this.identity }, roster));
+      throw sharedError(directory, pids, use);
+    }
+    // Check this AFTER the list: the first process enters NO_JOINING before its own number.
+    if (roster.isAlive(NO_JOINING)) throw busyError({}, directory);
+    return true;
+  }
+}
+
+/** Returns the write lock for a thread that has the store's file open as `log`. */
+export async function openWriteLock(
+  log: FileHandle,
+  { directory, directoryId }: { readonly directory: string; readonly directoryId: number },
+): Promise<WriteLock> {
+  if (hasByteRanges(log.fd)) return writeLockOn(log.fd, [FILE_BYTE + 1, 1], async () => {});
+  const folder = await open(directory, 'r');
+  try {
+    if (idOf(await folder.stat({ bigint: true })) !== directoryId) throw replacedError(directory);
+    return writeLockOn(folder.fd, wholeFile(folder.fd), () => folder.close());
+  } catch (error) {
+    await folder.close();
+    throw error;
+  }
+}
+
+export function replacedError(directory: string): TangoError {
+  const text = 'the store was deleted or replaced while it was open';
+  return new TangoError('ERR_DISK_FAILED', `${text}: directory=${directory}`);
+}
+
+/** Takes a shared lock on the store's file, for a thread. Resolves to false if another run owns it. */
+export async function lockShared(log: FileHandle): Promise<boolean> {
+  for (let attempts = 1; !tryLock(log, false); attempts++) {
+    if (attempts === ATTEMPTS_MAX) return false;
+    await sleepOneMs();
+  }
+  return true;
+}
+
+export function sleepOneMs(): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, 1));
+}
+
+function writeLockOn(descriptor: number, range: ByteRange, close: WriteLock['close']): WriteLock {
+  return {
+    tryLock: () => tryLockRange(descriptor, range),
+    unlock: () => unlockRange(descriptor, range),
+    close,
+  };
+}
+
+/** Returns a 32-bit number that is the same for every path and mount of a directory. */
+export function directoryIdOf(directory: string): number {
+  return idOf(statSync(directory, { bigint: true }));
+}
+
+function idOf({ dev, ino }: FileIdentity): number {
+  // On Windows, the device number of a path depends on the version of Node.
+  return crc32(process.platform === 'win32' ? `${ino}` : `${dev} ${ino}`);
+}
