@@ -98,14 +98,18 @@ export class Sessions {
   }
 
   /**
-   * Releases what dead threads hold in an object, for example after a process was killed. Call it AFTER the
-   * object is opened and BEFORE its first read. Never rejects: failures are retried at the next poll.
+   * Releases what dead threads hold in an object, for example after a process was killed. It does the same
+   * for sessions that a process has reported as ended, because this process may exit before its first poll.
+   * Call it AFTER the object is opened and BEFORE its first read. Never rejects: failures are retried at the
+   * next poll.
    */
   async endDead(object: unknown): Promise<void> {
     const holder = object as SessionHolder;
     if (!this.#holders.has(holder)) return;
-    const dead = [...new Set(holder.sessions())].filter((session) => this.isDead(session));
-    await Promise.all(dead.map((session) => this.#end(holder, session)));
+    const over = [...new Set(holder.sessions())].filter(
+      (session) => this.isDead(session) || this.#publishedStatusOf(session) === 'ended',
+    );
+    await Promise.all(over.map((session) => this.#end(holder, session)));
   }
 
   /**
