@@ -7,7 +7,13 @@ import { TangoError } from '../../common/tango-error.ts';
 /** The native addon of `fs-native-extensions`. Each call throws a system error with a `code`. */
 export interface SystemLocks {
   tryLock(fd: number, offset: number, length: number, isExclusive: boolean): void;
+  tryDowngradeLock(fd: number, offset: number, length: number): void;
   unlock(fd: number, offset: number, length: number): void;
+  /** Returns the value of an extended attribute, or null if the file has no such attribute. */
+  getAttrSync(fd: number, name: string): ArrayBuffer | null;
+  setAttrSync(fd: number, name: string, value: ArrayBuffer, offset: number, length: number): void;
+  removeAttrSync(fd: number, name: string): void;
+  listAttrsSync(fd: number): string[];
 }
 
 /**
