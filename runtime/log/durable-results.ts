@@ -133,12 +133,10 @@ export function durableTail(client: LogAccess): Position {
     : client.tail();
 }
 
-/** Throws ERR_DISK_FAILED if durableTail() will never reach the tail. */
+/** Throws ERR_DISK_FAILED if the disk has failed, so that durableTail() will never advance. */
 export function checkCanBecomeDurable(client: LogAccess): void {
-  const { sequencer } = client.memory;
-  const reason = sequencer.rejectReason();
-  const hasFailed = reason === DISK_FAILED || reason === STORE_REPLACED;
-  if (hasFailed && sequencer.durableMark() < client.tail()) throw diskError(reason, MAY_BE_LOST);
+  const reason = client.memory.sequencer.rejectReason();
+  if (reason === DISK_FAILED || reason === STORE_REPLACED) throw diskError(reason, MAY_BE_LOST);
 }
 
 interface Waiter {

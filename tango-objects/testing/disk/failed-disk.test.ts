@@ -1,0 +1,227 @@
+/** After a failed sync, every kind of change is rejected with ERR_DISK_FAILED, in every thread and process. */
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { LogMemory } from '../../../actors/log-memory.ts';
+import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
+import { attach, open, type Tango } from '../../tango.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
+import { codeOf } from '../support/opened-logs.ts';
+
+const DEADLINE_MS = 30_000;
+const FAILED = 'ERR_DISK_FAILED';
+const BYTES = new Uint8Array(8);
+/** A value that needs several entries. */
+const LARGE = 'x'.repeat(20_000);
+
+type Durability = 'commit' | 'later';
+type Calls = Record<string, () => unknown>;
+
+const failedDisk = withCaseFilter(suite('a disk that has failed'));
+const opened: Tango[] = [];
+let folder = '';
+
+failedDisk.before.each(() => {
+  folder = fs.mkdtempSync(join(tmpdir(), 'tangolog-failed-'));
+});
+
+failedDisk.after.each(async () => {
+  for (const tango of opened.splice(0).reverse()) await codeOf(() => tango.close());
+  fs.rmSync(folder, { recursive: true });
+});
+
+async function openStore(processes: boolean, durability: Durability = 'commit'): Promise<Tango> {
+  const sizes = { logBytes: 2 ** 21, entryBytesMax: 4096 };
+  opened.push(await open({ directory: join(folder, 'store'), processes, durability, ...sizes }));
+  return opened[opened.length - 1];
+}
+
+/**
+ * Makes changes until one is synced by this thread, and fails that sync. As on some systems, no other call
+ * reports the failure.
+ */
+async function failOneSync(tango: Tango): Promise<void> {
+  const counter = await tango.counter('failing');
+  const { fdatasyncSync } = fs;
+  const restore = (): void => {
+    fs.fdatasyncSync = fdatasyncSync;
+    syncBuiltinESMExports();
+  };
+  let code = 'none';
+  fs.fdatasyncSync = () => {
+    restore();
+    throw Object.assign(new Error('EIO: injected'), { code: 'EIO', syscall: 'fdatasync' });
+  };
+  syncBuiltinESMExports();
+  try {
+    const change = () => tango.transactSync(() => counter.addSync(), { durability: 'commit' });
+    while (fs.fdatasyncSync !== fdatasyncSync) code = await codeOf(change);
+  } finally {
+    restore();
+  }
+  // In a shared store, another thread's sync may have made the change durable before this one began.
+  if (!tango.stats().processes) assert.is(code, FAILED);
+  const { sequencer } = new LogMemory(tango.handle.buffers);
+  await until('the log rejects changes', () => sequencer.rejectReason() !== 0);
+}
+
+/** Prepares one change of each kind. */
+async function changesOf(tango: Tango): Promise<Calls> {
+  const { log } = tango;
+  const [map, sorted, set, list, queue, counter, register, jobs, lock, held, names, ledgers] =
+    await Promise.all([
+      tango.map('map'),
+      tango.sortedMap('sorted'),
+      tango.set('set'),
+      tango.list('list'),
+      tango.queue('queue'),
+      tango.counter('counter'),
+      tango.register('register'),
+      tango.jobs('jobs'),
+      tango.lock('lock'),
+      tango.lock('held'),
+      tango.namespace('names'),
+      tango.ledgers('ledgers'),
+    ]);
+  const inLog = await tango.map('in log', { values: 'log' });
+  const [position, ledger, hold] = await Promise.all([
+    log.append(BYTES),
+    ledgers.create(),
+    held.acquire(),
+    map.set(0, 0),
+    queue.push(1, 2, 3),
+    jobs.add(1, { key: 'job', delayMs: 3_600_000 }),
+  ]);
+  const checkpoint = await tango.checkpoint();
+  const transfer = (value: unknown) => () => {
+    map.setSync(1, value);
+    counter.addSync();
+  };
+  return {
+    'map.set': () => map.set(1, 1),
+    'map.setSync': () => map.setSync(1, 1),
+    'map.set, large': () => map.set(1, LARGE),
+    'map.setSync, large': () => map.setSync(1, LARGE),
+    'map.set, in the log': () => inLog.set(1, LARGE),
+    'map.update': () => map.update(1, () => 2),
+    'map.updateSync, large': () => map.updateSync(1, () => LARGE),
+    'map.setIfAbsent': () => map.setIfAbsent(2, 2),
+    'map.touch': () => map.touch(0, 1000),
+    'map.delete': () => map.delete(0),
+    'map.clear': () => map.clear(),
+    'sortedMap.set': () => sorted.set(1, 1),
+    'set.add': () => set.add(1),
+    'list.push': () => list.push(1),
+    'list.appendSync': () => list.appendSync(1),
+    'queue.push': () => queue.push(1),
+    'queue.shift': () => queue.shift(),
+    'queue.take': () => queue.take(),
+    'counter.add': () => counter.add(),
+    'counter.increase': () => counter.increase(),
+    'counter.nextSync': () => counter.nextSync(),
+    'register.set': () => register.set(1),
+    'register.compareAndSet': () => register.compareAndSet(undefined, 1),
+    'jobs.add': () => jobs.add(1),
+    'jobs.addSync, large': () => jobs.addSync(LARGE),
+    'jobs.runNow': () => jobs.runNow('job'),
+    'jobs.pause': () => jobs.pause(),
+    'lock.acquire': () => lock.acquire(),
+    'lock.tryAcquireSync': () => lock.tryAcquireSync(),
+    'hold.release': () => hold.release(),
+    'namespace.create': () => names.create('/a'),
+    'namespace.create, ephemeral': () => names.create('/b', 1, { ephemeral: true }),
+    'ledgers.append': () => ledgers.append(ledger, BYTES),
+    transact: () => tango.transact(transfer(1)),
+    transactSync: () => tango.transactSync(transfer(1)),
+    'transact, large': () => tango.transact(transfer(LARGE)),
+    'transact, later': () => tango.transact(transfer(1), { durability: 'later' }),
+    'a new object': () => tango.map('new'),
+    drop: () => tango.drop('set'),
+    rename: () => tango.rename('list', 'renamed'),
+    upgrade: () => tango.upgrade([() => {}]),
+    'log.append': () => log.append(BYTES),
+    'log.appendSync': () => log.appendSync(BYTES),
+    'log.appendMany': () => log.appendMany([BYTES, BYTES]),
+    'log.appendManySync': () => log.appendManySync([BYTES, BYTES]),
+    'log.trim': () => log.trim(position),
+    'log.trimSync': () => log.trimSync(position),
+    'log.trimPrefix': () => log.trimPrefix(position + 1),
+    checkpoint: () => tango.checkpoint(),
+    forget: () => tango.forget(checkpoint),
+    flush: () => tango.flush(),
+  };
+}
+
+/** Prepares calls that wait for a change by another caller, and would then make a change. */
+async function waitsOf(tango: Tango): Promise<Calls> {
+  const [queue, lock, jobs, idle] = [
+    await tango.queue('empty'),
+    await tango.lock('contended'),
+    await tango.jobs('unserved'),
+    await tango.jobs('idle'),
+  ];
+  await Promise.all([lock.acquire(), jobs.add(1, { key: 'job', keepMs: DEADLINE_MS })]);
+  return {
+    'a waiting queue.take': () => queue.take(),
+    'a waiting lock.acquire': () => lock.acquire(),
+    'a waiting jobs.result': () => jobs.result('job'),
+    'a waiting jobs.work': () => idle.work(() => {}),
+    until: () => tango.until(() => undefined),
+    'a feed': async () => {
+      for await (const _change of tango.changes());
+    },
+  };
+}
+
+function outcomeOf(name: string, call: () => unknown): Promise<string> {
+  return within(DEADLINE_MS, name, codeOf(call)).then(
+    (code) => (code === FAILED ? '' : `${name}: ${code}`),
+    (error) => `${name}: ${error}`,
+  );
+}
+
+for (const processes of [false, true]) {
+  for (const durability of ['commit', 'later'] as const) {
+    if (!IS_LONG && processes !== (durability === 'later')) continue;
+    failedDisk(
+      `rejects every change: processes=${processes}, durability=${durability}`,
+      async () => {
+        const tango = await openStore(processes, durability);
+        const changes = await changesOf(tango);
+        const waits = Object.entries(await waitsOf(tango)).map((wait) => outcomeOf(...wait));
+        await failOneSync(tango);
+        const outcomes = await Promise.all(waits);
+        for (const change of Object.entries(changes)) outcomes.push(await outcomeOf(...change));
+        assert.equal(outcomes.filter(Boolean), []);
+        assert.is((await tango.map('map')).get(0), 0, 'reads still work');
+        await tango.backup(join(folder, 'rescued'));
+      },
+    );
+  }
+}
+
+failedDisk('a journal that starts again does not accept changes again', async () => {
+  const tango = await openStore(false);
+  const map = await tango.map('map');
+  await failOneSync(tango);
+  await tango.kill('journal');
+  assert.is(await codeOf(() => tango.flush()), FAILED);
+  assert.is(await codeOf(() => map.set(1, 1)), FAILED);
+});
+
+failedDisk('the other processes and their new threads learn of a failed sync', async () => {
+  const [failing, other] = [await openStore(true), await openStore(true)];
+  await other.map('map');
+  await failOneSync(failing);
+  opened.push(await attach(other.handle));
+  const map = await opened[2].map('map');
+  assert.is(await codeOf(() => map.setSync(1, 1)), FAILED);
+  const later = await openStore(true);
+  assert.is(await codeOf(async () => (await later.map('map')).set(2, 2)), 'none');
+});
+
+failedDisk.run();
