@@ -14,10 +14,18 @@ export class Arrivals {
   readonly #table: ViewTable;
   readonly #recheckMs: number;
   readonly #sharedStore: SharedStoreCalls | undefined;
+  readonly #checkDisk: (() => void) | undefined;
   /** The wait in progress, which all callers in this thread share. */
   #pendingWait: Promise<void> | undefined;
 
-  constructor(table: ViewTable, recheckMs = RECHECK_MS, sharedStore?: SharedStoreCalls) {
+  /** @param checkDisk Throws if the disk has failed, after which a wait would never end. */
+  constructor(
+    table: ViewTable,
+    recheckMs = RECHECK_MS,
+    sharedStore?: SharedStoreCalls,
+    checkDisk?: () => void,
+  ) {
+    this.#checkDisk = checkDisk;
     this.#sharedStore = sharedStore;
     this.#table = table;
     this.#recheckMs = recheckMs;
@@ -26,7 +34,7 @@ export class Arrivals {
   /**
    * Resolves when there may be new entries. The caller checks for them, and waits again if there are none.
    * Rejects with ERR_ABORTED if the signal is aborted during the wait, or with the error that `hasArrived`
-   * throws.
+   * or `checkDisk` throws.
    *
    * @param hasArrived Returns whether new entries have already arrived.
    * @param wakeMask A mask of the streams to wait for (see ViewTable). Defaults to any append.
@@ -39,6 +47,7 @@ export class Arrivals {
     // Yield even if entries have arrived: a caller that always finds new entries must not monopolize the
     // thread.
     if (hasArrived() || isBehind) return yieldToEventLoop();
+    this.#checkDisk?.();
     this.#pendingWait ??= this.#wait(wakeCount);
     return unlessAborted(this.#pendingWait, signal);
   }
