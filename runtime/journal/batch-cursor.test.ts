@@ -1,11 +1,12 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BATCH_HEADER_BYTES, END_MARK_BYTES } from './batch.ts';
-import { BatchCursor, type BatchVisitor } from './batch-cursor.ts';
+import { BatchCursor, type BatchVisitor, NO_VISITOR } from './batch-cursor.ts';
 import { BatchWriter, endMarkOf } from './batch-writer.ts';
 import { writeFully } from './journal-folder.ts';
-import { EMPTY, JournalWriter } from './journal-writer.ts';
+import { EMPTY, JournalWriter, StoreReplaced } from './journal-writer.ts';
 import { segmentOffset } from './segments.ts';
+import { copyStore } from './store-copy.ts';
 import { STORE_NAME } from './store-file.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { createStore, entryWith, smallShape } from './testing/store-entries.ts';
@@ -214,5 +215,44 @@ batchCursor('jumps only forward, to a valid batch that ends by the given tail', 
   });
   assert.equal(marks, [1, 1, 3, 3]);
 });
+
+batchCursor('passes an end mark that has stayed in front of a later segment', () => {
+  const store = new Store();
+  store.write();
+  const [{ checksum }, offset] = [store.writer.end, store.endOffset];
+  store.writeSegments(1);
+  writeFully(store.file, endMarkOf(checksum, 0), offset);
+  const cursor = new BatchCursor(store.file, store.shape);
+  while (!cursor.advance(NO_VISITOR));
+  assert.is(cursor.mark, 2);
+  assert.is(copyStore(store, new SimulatedDisk().create('copy')).source.end.mark, 2);
+});
+
+batchCursor('reports that an older copy has overwritten its last batch', () => {
+  const store = new Store();
+  const follower = new Follower(store);
+  const older = store.disk.contents(STORE_NAME);
+  store.write();
+  follower.follow();
+  writeFully(store.file, older, 0);
+  assert.throws(
+    () => follower.follow(),
+    (error: unknown) => error instanceof StoreReplaced,
+  );
+});
+
+for (const segments of [0, 1]) {
+  batchCursor(`reports another batch in the place of its last: later segments=${segments}`, () => {
+    const [store, other] = [new Store(), new Store()];
+    const follower = new Follower(store);
+    store.write();
+    follower.follow();
+    other.write();
+    other.write({ bytes: 64 });
+    other.writeSegments(segments);
+    writeFully(store.file, other.disk.contents(STORE_NAME), 0);
+    assert.throws(() => follower.follow(), /the store is damaged/);
+  });
+}
 
 batchCursor.run();

@@ -253,4 +253,16 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     edits: [['batch.number <= trimsBatch', 'false']],
     seenBy: [FILE_READER, 'holds no position yet'],
   },
+  {
+    what: 'recovery ignores the durable mark',
+    file: 'runtime/journal/journal-reader',
+    edits: [['(last?.batch.number ?? 0) < durable', 'false']],
+    seenBy: ['runtime/journal/header-marks', /the loss of a marked batch/],
+  },
+  {
+    what: 'recovery does not search a free segment for later batches',
+    file: 'runtime/journal/journal-reader',
+    edits: [['if (!isClosed)', 'if (false)']],
+    seenBy: ['runtime/journal/header-marks', /the stale start of a reused segment/],
+  },
 ];

@@ -124,4 +124,34 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     edits: [['const { unsynced = 0 } = end;', 'const unsynced = 0;']],
     seenBy: [REGRESSIONS, /that recovers after a failed sync/],
   },
+  {
+    what: 'the durable mark covers unsynced batches',
+    file: 'runtime/processes/store-gateway',
+    edits: [['storeProgress?.durableBatch() ?? 0', 'Infinity']],
+    seenBy: [REGRESSIONS, /marks only durable batches/],
+  },
+  {
+    what: 'a failed sync is not recorded for the other processes',
+    file: 'runtime/processes/store-health',
+    edits: [['writeMark(file, Mark.FAILED_SYNCS,', 'void (file, Mark.FAILED_SYNCS,']],
+    seenBy: [REGRESSIONS, /the lost entry is not durable/],
+  },
+  {
+    what: 'a process joins at once although there is no end mark',
+    file: WRITER,
+    edits: [['if (isUnmarked &&', 'if (false &&']],
+    seenBy: [REGRESSIONS, /a process waits while there is no end mark/],
+  },
+  {
+    what: 'a follower accepts a file that ends below its tail',
+    file: FOLLOWER,
+    edits: [['isAtEnd && cursor.mark < tail', 'false']],
+    seenBy: [REGRESSIONS, /keeper has not read it/],
+  },
+  {
+    what: 'a cursor trusts an end mark in front of a later segment',
+    file: CURSOR,
+    edits: [['this.last.number >= this.segments.newest', 'true']],
+    seenBy: [CURSOR, /has stayed in front of a later segment/],
+  },
 ];

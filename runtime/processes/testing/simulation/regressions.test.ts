@@ -1,8 +1,10 @@
 /** Scripted runs of simulated processes, for situations that few seeds reach. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { DISK_FAILED } from '../../../../actors/sequencer.ts';
 import { Random } from '../../../../actors/testing/simulation/random.ts';
 import { EntryKind } from '../../../../shared-memory/entry-layout.ts';
+import { HeaderMarks, Mark } from '../../../journal/header-marks.ts';
 import { JournalReader } from '../../../journal/journal-reader.ts';
 import { openStore, STORE_NAME } from '../../../journal/store-file.ts';
 import { SimulatedDisk } from '../../../journal/testing/simulated-disk.ts';
@@ -53,6 +55,50 @@ for (const way of ['joins', 'recovers']) {
     }
   });
 }
+
+regressions("a new thread's sync does not hide a sync that has failed in another process", () => {
+  const setup = newSetup(4096);
+  const [failing, other] = [opened(setup), opened(setup)];
+  const position = other.threads[1].gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+  failing.threads[1].gateway.trySync();
+  setup.machine.faults.failedSync = 1;
+  failing.threads[1].gateway.tryWrite();
+  setup.machine.faults.failedSync = 0;
+  other.replaceThread(other.threads[1]);
+  other.threads[1].gateway.tryWrite();
+  assert.ok(other.memory.sequencer.durableMark() <= position, 'the lost entry is not durable');
+  assert.is(other.memory.sequencer.rejectReason(), DISK_FAILED);
+});
+
+for (const finder of ['has read it', 'has not read it']) {
+  regressions(`no process joins over a damaged batch if the keeper ${finder}`, () => {
+    const setup = newSetup(4096);
+    const [keeper, { gateway }] = opened(setup).threads;
+    gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+    gateway.tryWrite();
+    if (finder === 'has read it') keeper.gateway.trySync();
+    const { offset, last } = gateway.cursor;
+    setup.machine.disk.open(STORE_NAME)?.write(new Uint8Array(last.bytes), offset);
+    assert.not(opened(setup).isOpen, 'a process waits while there is no end mark');
+    keeper.thread.runEvents();
+    assert.throws(() => opened(setup), /the store is damaged/, 'a missing batch is reported');
+  });
+}
+
+regressions('the keeper marks only durable batches', () => {
+  const setup = newSetup(4096);
+  const { gateway } = opened(setup).threads[1];
+  const marks = new HeaderMarks(
+    setup.machine.fileOf(setup.machine.newThread('test')),
+    setup.shape.id,
+  );
+  gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+  gateway.markDurable();
+  assert.is(marks.load().get(Mark.DURABLE), gateway.cursor.last.number - 1);
+  gateway.tryWrite();
+  gateway.markDurable();
+  assert.is(marks.load().get(Mark.DURABLE), gateway.cursor.last.number);
+});
 
 regressions('a frozen process learns of the trim that has let the file shrink', () => {
   const setup = newSetup(512);

@@ -9,6 +9,7 @@ import { assert } from '../../../../shared-memory/assert.ts';
 import { Flight } from '../../../../shared-memory/flight.ts';
 import { beginAppends, fillFrom } from '../../../journal/disk-store.ts';
 import { FileReader } from '../../../journal/file-reader.ts';
+import { Mark, writeMark } from '../../../journal/header-marks.ts';
 import { JournalReader, type JournalVisitor } from '../../../journal/journal-reader.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../../../journal/store-file.ts';
 import type { StoreShape } from '../../../journal/store-shape.ts';
@@ -123,6 +124,8 @@ class Seed implements Recorder {
     const disk = this.#disk.restarted();
     disk.flip(STORE_NAME, start + random.below(end - start), random.below(8));
     const { file, shape } = storeOn(disk);
+    // The header of the next batch must be proof enough.
+    writeMark(file, Mark.DURABLE, 0);
     try {
       new JournalReader(file, STORE_NAME, shape).scan(IGNORES_RECORDS);
     } catch (error) {
