@@ -112,10 +112,11 @@ export class Tango implements AsyncDisposable {
    *
    * @param type A subclass of {@link TangoObject}.
    * @param options Passed to the class as `binding.options`. If the object is already open in this thread,
-   *   they must match the options that it was opened with.
+   *   they must match the options that it was opened with, unless only upgrade steps have opened it.
    * @throws `ERR_TYPE_MISMATCH` if the name belongs to an object of another type, or is open as another
    *   class.
-   * @throws `ERR_INVALID_ARGUMENT` if an argument is invalid, or the options do not match.
+   * @throws `ERR_INVALID_ARGUMENT` if an argument is invalid, the name is reserved, or the options do not
+   *   match.
    * @throws `ERR_TRIMMED` if entries that are needed to rebuild the object have been trimmed.
    * @throws `ERR_LOG_FULL` if there is no space to create the object.
    * @throws `ERR_UNSUPPORTED` inside a transaction.
@@ -123,8 +124,18 @@ export class Tango implements AsyncDisposable {
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     this.#follower.begin();
-    return timeSliced(this.#views.object(type, name, options));
+    const opener = this.isInUpgradeStep?.() ? 'step' : 'application';
+    return timeSliced(this.#views.object(type, name, options, opener));
   }
+
+  /** @internal Like object(), but also accepts the name of a hidden object. */
+  hiddenObject<O>(type: ObjectType<O>, name: string): Promise<O> {
+    this.#follower.begin();
+    return timeSliced(this.#views.object(type, name, undefined, 'library'));
+  }
+
+  /** @internal Returns true if the calling code belongs to a running step of upgrade(). */
+  protected isInUpgradeStep?(): boolean;
 
   /**
    * Deletes an object of any type, for all threads. Its state no longer counts against the size limit, and
@@ -137,7 +148,7 @@ export class Tango implements AsyncDisposable {
    * reports its changes.
    *
    * @returns True if the object existed.
-   * @throws `ERR_INVALID_ARGUMENT` if the name is invalid.
+   * @throws `ERR_INVALID_ARGUMENT` if the name is invalid or reserved.
    * @throws `ERR_UNSUPPORTED` inside a transaction.
    * @throws `ERR_TIMEOUT` if the log does not respond.
    * @throws `ERR_CLOSED` if the log is closed.

@@ -11,7 +11,7 @@ import type { ObjectOptions } from '../runtime/log/durability.ts';
 import type { FeedIterable } from '../runtime/log/feed.ts';
 import { runTimeSliced, timeSliced } from '../runtime/log/time-slices.ts';
 import { inTransactionError } from '../runtime/objects/base/object-binding.ts';
-import { checkName } from '../runtime/objects/base/object-type.ts';
+import { checkName, checkNotHidden } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
 import type { MigrateOptions } from '../runtime/options/call-options.ts';
@@ -49,7 +49,7 @@ import { TangoQueue } from './queue/tango-queue.ts';
 import { TangoRegister } from './register/tango-register.ts';
 import { TangoSet } from './set/tango-set.ts';
 import { TangoSnapshot } from './tango-snapshot.ts';
-import { upgrade } from './upgrades/upgrade.ts';
+import { isInStep, upgrade } from './upgrades/upgrade.ts';
 
 /** How long close() waits for pool tasks to finish. */
 const DRAIN_MS_MAX = 5000;
@@ -313,6 +313,9 @@ export class Tango extends RuntimeTango {
    * with that error. If it throws or its thread exits, its changes so far remain, and the next caller runs it
    * again from the start. A step's changes are durable once it is complete, whatever their `durability`.
    *
+   * Later steps and the program may open a step's objects with other options or a newer class. The instance
+   * that the step opened then fails with `ERR_CLOSED`.
+   *
    * @throws `ERR_OLD_VERSION` if the log has completed or begun more steps than `steps` has.
    * @throws `ERR_SESSION_EXPIRED` if this thread's session expired during a step, which then does not count.
    * @throws `ERR_INVALID_ARGUMENT` if `steps` is not an array of functions.
@@ -328,6 +331,11 @@ export class Tango extends RuntimeTango {
   upgrade(steps: readonly UpgradeStep[]): Promise<void> {
     if (this.world.transactions.isInBody) throw inTransactionError('upgrade() is called');
     return timeSliced(upgrade<Tango>(this, this.world.directory, steps));
+  }
+
+  /** @internal */
+  protected override isInUpgradeStep(): boolean {
+    return isInStep(this);
   }
 
   /**
@@ -374,6 +382,7 @@ export class Tango extends RuntimeTango {
     const { objects } = options;
     if (objects === undefined) return this.#export(undefined);
     if (!Array.isArray(objects)) throw invalid('objects', objects, 'an array of names');
+    objects.forEach(checkNotHidden);
     return this.#export(new Set(Array.from(objects, checkName)));
   }
 

@@ -9,7 +9,13 @@ import {
   type ObjectBinding,
   type ObjectPlayer,
 } from './base/object-binding.ts';
-import { checkName, containerName, type ObjectType } from './base/object-type.ts';
+import {
+  checkName,
+  checkNotHidden,
+  containerName,
+  HIDDEN_TYPES,
+  type ObjectType,
+} from './base/object-type.ts';
 import type { PlaybackListener } from './base/playback-listener.ts';
 import { running } from './base/running.ts';
 import { CallQueue } from './changes/call-queue.ts';
@@ -24,7 +30,7 @@ import { Compaction } from './checkpoints/compaction.ts';
 import { DataQuota } from './checkpoints/data-quota.ts';
 import { LargeViews } from './checkpoints/large-views.ts';
 import { Directory } from './hosting/directory.ts';
-import { HostedObjects, type ObjectEntry } from './hosting/hosted-objects.ts';
+import { HostedObjects, type ObjectEntry, type Opener } from './hosting/hosted-objects.ts';
 import { Holds } from './playback/holds.ts';
 import { Playback } from './playback/playback.ts';
 import { Priority } from './playback/priority.ts';
@@ -130,10 +136,15 @@ export class Views {
    * instance each time. Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED, ERR_LOG_FULL or
    * ERR_CLOSED.
    */
-  object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
+  object<O>(
+    type: ObjectType<O>,
+    name: string,
+    options?: unknown,
+    opener: Opener = 'application',
+  ): Promise<O> {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.transactions.isInBody) throw inTransactionError('an object is opened');
-    return this.#open(type, name, options);
+    return this.#open(type, name, options, opener);
   }
 
   /** Brings all views up to date with every call that has completed. Resolves to their position. */
@@ -187,7 +198,13 @@ export class Views {
   drop(name: string): Promise<boolean> {
     if (this.transactions.isInBody) throw inTransactionError('an object is dropped');
     const { memory } = this.client;
-    const drop = () => this.directory.drop(checkName(name), memory.sequencer.trimMark());
+    const drop = (): boolean => {
+      // A store of an earlier version may have an application's object under a hidden name. Dropping that
+      // object is the only way to free the name.
+      const type = this.directory.find(checkName(name))?.type;
+      if (type === undefined || type === HIDDEN_TYPES.get(name)) checkNotHidden(name);
+      return this.directory.drop(name, memory.sequencer.trimMark());
+    };
     const open = [...this.hosted.byId.values()].find((object) => object.name === name);
     return this.transactions.transact(drop, { durability: commitIn(open?.options) });
   }
@@ -256,10 +273,11 @@ export class Views {
 
   readonly nameOf = (object: ObjectId): string => this.directory.objectOf(object)?.name ?? '';
 
-  async #open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
-    const object = await this.hosted.open(type, name, options);
+  async #open<O>(type: ObjectType<O>, name: string, options: unknown, opener: Opener): Promise<O> {
+    const object = await this.hosted.open(type, name, options, opener);
     const { keeper } = type;
-    const holder = keeper && (await this.hosted.open(keeper, containerName(keeper), undefined));
+    const holder =
+      keeper && (await this.hosted.open(keeper, containerName(keeper), undefined, 'library'));
     await this.sessions.endDead(holder ?? object);
     return object;
   }

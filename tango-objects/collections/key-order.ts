@@ -18,13 +18,25 @@ const DATE = 6;
 const ARRAY = 7;
 
 /**
- * Normalizes a key, so that equal keys have the same form: -0 becomes 0, a Buffer becomes a Uint8Array, and
- * objects are copied. Throws ERR_INVALID_ARGUMENT if the key's type cannot be ordered, or an array is too
- * deep or too long.
+ * Normalizes a key, so that equal keys have the same form: -0 becomes 0, and objects are copied. A Buffer
+ * remains a Buffer, although it equals the Uint8Array with the same bytes: see canonicalKey(). Throws
+ * ERR_INVALID_ARGUMENT if the key's type cannot be ordered, or an array is too deep or too long.
  */
 export function normalizeKey<K>(key: K): K {
   // Most keys are strings.
   return typeof key === 'string' ? key : (normalize(key, { depth: 0, elements: 0 }) as K);
+}
+
+/** Returns true if a normalized key is or contains bytes, so that an equal key may have another encoding. */
+export function containsBytes(key: unknown): boolean {
+  if (typeof key !== 'object') return false;
+  return Array.isArray(key) ? key.some(containsBytes) : ArrayBuffer.isView(key);
+}
+
+/** Replaces the Buffers in a normalized key with Uint8Arrays, so that equal keys have the same encoding. */
+export function canonicalKey(key: unknown): unknown {
+  if (!containsBytes(key)) return key;
+  return Array.isArray(key) ? key.map(canonicalKey) : new Uint8Array(key as Uint8Array);
 }
 
 /** Tracks the nesting depth and the size while a key is traversed. */
@@ -45,7 +57,8 @@ function normalize(key: unknown, traversal: Traversal): unknown {
     case 'object':
       if (key === null) return key;
       if (types.isDate(key)) return new Date(key.getTime());
-      if (types.isUint8Array(key)) return Uint8Array.from(key);
+      if (types.isUint8Array(key))
+        return Buffer.isBuffer(key) ? Buffer.from(key) : Uint8Array.from(key);
       if (Array.isArray(key)) return normalizeArray(key, traversal);
   }
   throw invalid('key', key, KEY_TYPES_TEXT);

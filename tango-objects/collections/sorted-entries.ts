@@ -91,6 +91,11 @@ export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, 
     return row < 0 ? NEVER : this.#leaf.deadline(row);
   }
 
+  storedKey(key: K): K {
+    const row = this.#find(key);
+    return row < 0 ? key : this.#leaf.keys[row];
+  }
+
   /** Returns the number of keys before `key`, or undefined if `key` is absent. */
   rank(key: K): number | undefined {
     for (let node = this.#root, before = 0; ; ) {

@@ -1,5 +1,6 @@
 /** Finds the line format for an object's type: a built-in format, or the format of unknown-class.ts. */
 import { nearestWord, show } from '../../common/arguments.ts';
+import { HIDDEN_TYPES } from '../../runtime/objects/base/object-type.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { TypeDescriptor } from '../base/type-descriptor.ts';
 import { BUILT_IN_TYPES } from '../built-in-types.ts';
@@ -54,10 +55,12 @@ function builtInClass<O>(
       return { count: (format.count ?? countElements)?.(object), bytes };
     },
     async beginImport(tango, name) {
-      return format.createImporter(
-        await tango.object(format.importType ?? type, name, format.options),
-        tango,
-      );
+      // A full export includes the count of upgrade steps. Any other use of a hidden name is rejected.
+      const opened =
+        HIDDEN_TYPES.get(name) === type.typeName
+          ? tango.hiddenObject(type, name)
+          : tango.object(format.importType ?? type, name, format.options);
+      return format.createImporter(await opened, tango);
     },
   };
 }

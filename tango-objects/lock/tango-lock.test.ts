@@ -365,7 +365,7 @@ locks('is not held by a request whose outcome is unknown', async () => {
 
 /** Returns the object that stores all locks of a client. */
 function tableOf(tango: Tango): Promise<LockTable> {
-  return tango.object(LockTable, containerName(LockTable));
+  return tango.hiddenObject(LockTable, containerName(LockTable));
 }
 
 async function sessionOf(tango: Tango, lock: TangoLock): Promise<number> {

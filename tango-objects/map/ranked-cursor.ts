@@ -9,6 +9,8 @@ import type { Cursor, VersionedEntries } from './versioned-entries.ts';
 
 /** The entries of a sorted map. */
 export interface RankedEntries<K, V> extends VersionedEntries<K, V> {
+  /** Returns the stored key that equals `key`, or `key` itself if it is absent. */
+  storedKey(key: K): K;
   /** Returns the number of keys before `key`, or undefined if `key` is absent. */
   rank(key: K): number | undefined;
   /** Deletes the entries with ranks in [from, to), in O(log n). Both bounds must be in [0, size]. */

@@ -4,9 +4,15 @@ import { invalid } from '../../common/arguments.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
-import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
+import { CONFLICT_KEY } from '../../runtime/objects/base/replicated-object.ts';
+import { DUE_OPERATIONS, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
-import { compareKeys, normalizeKey } from '../collections/key-order.ts';
+import {
+  canonicalKey,
+  compareKeys,
+  containsBytes,
+  normalizeKey,
+} from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { ExpiryScan } from './expiry-scan.ts';
 import {
@@ -40,7 +46,8 @@ import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
  * 2. Numbers, from `-Infinity` to `Infinity`, then `NaN`. `0` and `-0` are the same key.
  * 3. Bigints, so `1` and `1n` are different keys.
  * 4. Strings, by UTF-16 code unit.
- * 5. `Uint8Array` and `Buffer`, byte by byte.
+ * 5. `Uint8Array` and `Buffer`, byte by byte. The same bytes are the same key, which retains the class that it
+ *    had when it was added.
  * 6. Dates, by time.
  * 7. Arrays of valid keys, by the first element that differs. A prefix sorts before a longer array.
  *
@@ -184,7 +191,7 @@ export class TangoSortedMap<
   }
 
   protected override apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
-    if (operation?.[0] !== CLEAR_RANGE) return super.apply(operation, at);
+    if (operation?.[0] !== CLEAR_RANGE) return super.apply(this.#withStoredKey(operation), at);
     MAP_OPERATIONS.check(operation);
     checkStoredFields('range', 'sorted-map', operation[1], RANGE_FIELDS);
     const [from, to] = this.#ranksOf(operation);
@@ -204,6 +211,30 @@ export class TangoSortedMap<
    */
   protected override [GROWTH_OF](operation: Operation<K>): number {
     return super[GROWTH_OF](operation);
+  }
+
+  // Conflicts are detected by comparing encoded keys, so the following methods pass on canonical keys.
+
+  /** @internal */
+  protected override ready(key?: unknown): void {
+    super.ready(canonicalKey(key));
+  }
+
+  /** @internal */
+  protected override [CONFLICT_KEY](key: unknown): unknown {
+    return canonicalKey(key);
+  }
+
+  /** @internal */
+  protected override [DUE_OPERATIONS](now: number, count: number): [K, Operation<K>][] {
+    const due = super[DUE_OPERATIONS](now, count);
+    return due.map(([key, operation]) => [canonicalKey(key) as K, operation]);
+  }
+
+  /** Replaces an operation's key with the equal stored key, by whose encoding tables and indexes find it. */
+  #withStoredKey(operation: Operation<K>): Operation<K> {
+    if (!Array.isArray(operation) || !containsBytes(operation[1])) return operation;
+    return operation.with(1, this.#sorted.storedKey(operation[1])) as unknown as Operation<K>;
   }
 
   /** Returns the ranks `[from, to)` of the entries that a CLEAR_RANGE operation deletes. */

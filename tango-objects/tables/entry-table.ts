@@ -10,7 +10,7 @@ import {
   SHORT_TEXT_MAX,
 } from '../../runtime/objects/values/value-format.ts';
 import { toStored } from '../base/stored-value.ts';
-import { compareKeys } from '../collections/key-order.ts';
+import { compareKeys, containsBytes } from '../collections/key-order.ts';
 import { NEVER } from '../map/versioned-entries.ts';
 import type { NumberedEntries } from './table-access.ts';
 import * as layout from './table-layout.ts';
@@ -58,6 +58,16 @@ export class EntryTable implements NumberedEntries {
   find(key: unknown): number {
     if (typeof key === 'symbol' || typeof key === 'function') return -1;
     return this.findEncoded(layout.encodeTableKey(key));
+  }
+
+  /** Like find(), for a sorted map, in which a Buffer equals the Uint8Array with the same bytes. */
+  findSorted(key: unknown): number {
+    const entry = this.find(key);
+    if (entry >= 0 || !containsBytes(key)) return entry;
+    if (Buffer.isBuffer(key)) return this.find(new Uint8Array(key));
+    if (!Array.isArray(key)) return this.find(Buffer.from(key as Uint8Array));
+    const rank = this.countWhile((other) => compareKeys(other, key) < 0);
+    return rank < this.size && compareKeys(this.key(rank), key) === 0 ? rank : -1;
   }
 
   findEncoded({ bytes: wanted, start, end }: EncodedBytes): number {

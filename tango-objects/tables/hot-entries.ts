@@ -31,6 +31,7 @@ export class FoundEntry {
 
 export class HotEntries {
   readonly #table: EntryTable;
+  readonly #isSorted: boolean;
   readonly #byKey = new Map<unknown, FoundEntry>();
   /** Entries with object keys are cached by number, because a Map compares objects by identity. */
   readonly #byNumber = new Map<number, FoundEntry>();
@@ -38,8 +39,9 @@ export class HotEntries {
   #missesPerAdmission = 1;
   #misses = 0;
 
-  constructor(table: EntryTable) {
+  constructor(table: EntryTable, isSorted = false) {
     this.#table = table;
+    this.#isSorted = isSorted;
   }
 
   /** Returns the table's entry for a key, or undefined if there is none. */
@@ -49,7 +51,7 @@ export class HotEntries {
 
   #findInTable(key: unknown): FoundEntry | undefined {
     const table = this.#table;
-    const entry = table.find(key);
+    const entry = this.#isSorted ? table.findSorted(key) : table.find(key);
     if (entry < 0) return undefined;
     const isObject = typeof key === 'object';
     const cached = isObject ? this.#byNumber.get(entry) : undefined;

@@ -7,6 +7,7 @@ import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { encodeToRange } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
+import { isRanked } from '../map/ranked-cursor.ts';
 import { type Cursor, type HeapEntries, NEVER } from '../map/versioned-entries.ts';
 import type { Change, ChangeRecorder } from './change-recorder.ts';
 import type { EntryTable } from './entry-table.ts';
@@ -36,7 +37,7 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
     this.added = added;
     this.isWrapper = table === undefined;
     this.rows = table && new RowTree(table);
-    this.#hot = table && new HotEntries(table);
+    this.#hot = table && new HotEntries(table, isRanked(added));
   }
 
   get size(): number {

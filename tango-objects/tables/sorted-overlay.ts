@@ -5,6 +5,7 @@ import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
 import type { RankedCursor, RankedEntries } from '../map/ranked-cursor.ts';
 import { MergedCursor, MergedKeys } from './merged-cursor.ts';
 import { Overlay } from './overlay.ts';
+import { DELETED } from './table-access.ts';
 
 export class SortedOverlay<K, V>
   extends Overlay<K, V, SortedEntries<K, V>>
@@ -21,6 +22,13 @@ export class SortedOverlay<K, V>
       ? new MergedKeys(rows.snapshot(), added.snapshot())
       : new MergedKeys(rows, added.root);
     return new MergedCursor(keys, range);
+  }
+
+  storedKey(key: K): K {
+    const { rows } = this;
+    const entry = rows?.table.findSorted(key) ?? -1;
+    if (entry < 0 || rows!.row(entry) === DELETED) return this.added.storedKey(key);
+    return rows!.table.key(entry) as K;
   }
 
   rank(key: K): number | undefined {

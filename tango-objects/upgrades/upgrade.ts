@@ -39,16 +39,15 @@ export async function upgrade<T extends Tango>(
   given: readonly Step<T>[],
 ): Promise<void> {
   const steps = checkSteps(given);
-  const caller = callingStep.getStore();
-  if (caller?.tango === tango && runningSteps.has(caller)) {
+  if (isInStep(tango)) {
     const text = 'upgrade() is called from one of its steps; put all steps in one array';
     throw new TangoError('ERR_UNSUPPORTED', text);
   }
   await tango.sync();
   if (steps.length === 0 && directory.find(UPGRADES_NAME) === undefined) return;
-  const register = await tango.object(TangoRegister, UPGRADES_NAME);
+  const register = await tango.hiddenObject(TangoRegister, UPGRADES_NAME);
   if (completedSteps(register, steps.length) === steps.length) return;
-  const hold = await (await tango.object(TangoLock, UPGRADES_NAME)).acquire();
+  const hold = await (await tango.hiddenObject(TangoLock, UPGRADES_NAME)).acquire();
   try {
     // Read the count again AFTER acquiring the lock: an earlier holder may have run the steps.
     for (let index = completedSteps(register, steps.length); index < steps.length; index++) {
@@ -63,6 +62,12 @@ export async function upgrade<T extends Tango>(
     // A failed release is retried in the background, and must not hide the outcome of the steps.
     await hold.release().catch(() => {});
   }
+}
+
+/** Returns true if the calling code belongs to a step that `tango` is running. */
+export function isInStep(tango: Tango): boolean {
+  const caller = callingStep.getStore();
+  return caller?.tango === tango && runningSteps.has(caller);
 }
 
 /** Reads the register. Throws ERR_UNSUPPORTED if this version does not know its value. */

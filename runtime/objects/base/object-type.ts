@@ -65,6 +65,12 @@ export function containerName(keeper: ObjectType<unknown>): string {
 /** The reserved name of the register and the lock of `tango.upgrade()`. Both are hidden from applications. */
 export const UPGRADES_NAME = '\0upgrades';
 
+/** The names of the library's hidden objects, each with the type name of its object. */
+export const HIDDEN_TYPES: ReadonlyMap<unknown, string> = new Map([
+  ['\0locks', 'locks'],
+  [UPGRADES_NAME, 'register'],
+]);
+
 const NAME_BYTES_MAX = 1024;
 
 /** Returns the methods to name in the error for an invalid `type`: the missing ones, or else all three. */
@@ -103,6 +109,16 @@ export function checkObject(type: unknown, name: unknown): void {
 export function checkName(name: unknown): string {
   if (isName(name)) return name;
   throw invalid('name', name, `a string of at most ${NAME_BYTES_MAX} bytes`);
+}
+
+/**
+ * Throws ERR_INVALID_ARGUMENT if the name belongs to a hidden object. Other names that start with U+0000 are
+ * accepted, because existing stores may have them.
+ */
+export function checkNotHidden(name: unknown): void {
+  if (!HIDDEN_TYPES.has(name)) return;
+  const text = `the name is reserved for an internal object: name=${JSON.stringify(name)}; choose another name`;
+  throw new TangoError('ERR_INVALID_ARGUMENT', text);
 }
 
 /** Throws ERR_INVALID_ARGUMENT if the name is invalid, or is reserved for internal objects. */

@@ -41,10 +41,17 @@ import {
   SpeculativeContext,
   type Undo,
 } from './undo-scopes.ts';
-import { applyFailedError, restoreFailedError, rollbackFailedError } from './view-failures.ts';
+import {
+  applyFailedError,
+  rejectsChanges,
+  restoreFailedError,
+  rollbackFailedError,
+} from './view-failures.ts';
 
 /** @internal See ObjectPlayer.mayLackEffect. A symbol cannot collide with the members of a subclass. */
 export const MAY_LACK_EFFECT = Symbol();
+/** @internal The method that converts a change's only key, if equal keys can have different encodings. */
+export const CONFLICT_KEY = Symbol();
 
 export abstract class ReplicatedObject<Operation = unknown> {
   /** The name that identifies the object in all threads. {@link Tango.rename} changes it. */
@@ -150,6 +157,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
   protected hasEffect?(operation: Operation): boolean;
 
   protected [MAY_LACK_EFFECT]?(operation: Operation): boolean;
+
+  /** @internal */
+  protected [CONFLICT_KEY]?(key: unknown): unknown;
 
   /**
    * Returns the whole state as an encodable value, from which {@link restore} can rebuild it. The value is
@@ -368,9 +378,12 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   #updateOf(operation: Operation, keys: readonly unknown[]): Update {
     const failure = this.#failure;
-    if (failure?.code === 'ERR_DROPPED' || failure?.code === 'ERR_OLD_VERSION') throw failure;
+    if (failure !== undefined && rejectsChanges(failure)) throw failure;
     this.check(operation);
-    const own = keys.length === 1 ? [encodeKey(keys[0])] : keys.map(encodeKey);
+    const own =
+      keys.length === 1
+        ? [encodeKey(this[CONFLICT_KEY]?.(keys[0]) ?? keys[0])]
+        : keys.map(encodeKey);
     return updateOf(this.#binding.id, own, operation, this.#framesOf, this.ownsOperations);
   }
 

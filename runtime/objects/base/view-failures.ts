@@ -4,6 +4,11 @@ import { UnknownFormatError } from '../../../common/unknown-format.ts';
 import type { Position } from '../records/log.ts';
 import { OldVersionError } from './object-version.ts';
 
+/** Returns true if a view with this failure also rejects changes: it is dropped, outdated or replaced. */
+export function rejectsChanges({ code }: TangoError): boolean {
+  return code === 'ERR_DROPPED' || code === 'ERR_OLD_VERSION' || code === 'ERR_CLOSED';
+}
+
 export function applyFailedError(object: string, position: Position, cause: unknown): TangoError {
   const details = { object, position, cause };
   if (cause instanceof UnknownFormatError) {

@@ -3,7 +3,7 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { decodeSummary } from '../base/checkpoint-index.ts';
-import { UPGRADES_NAME } from '../base/object-type.ts';
+import { checkNotHidden, UPGRADES_NAME } from '../base/object-type.ts';
 import type { DirectoryEntry } from '../hosting/directory.ts';
 import type { HostedObjects, HostingContext } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
@@ -379,6 +379,7 @@ class CommittedEntries {
 function checkNames(objects: unknown): void {
   const isNames = Array.isArray(objects) && objects.every((name) => typeof name === 'string');
   if (!isNames) throw invalid('objects', objects, 'an array of object names');
+  objects.forEach(checkNotHidden);
 }
 
 function checkPlace(from: unknown): ChangePlace {

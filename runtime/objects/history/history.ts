@@ -5,11 +5,13 @@ import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import { detachedObject } from '../base/detached-binding.ts';
 import { RecordedHistory } from '../base/object-state.ts';
 import {
+  checkNotHidden,
   checkObject,
   checkType,
   containerName,
   type NewObject,
   type ObjectType,
+  sameOptions,
   typeNameOf,
 } from '../base/object-type.ts';
 import type { Player } from '../base/player.ts';
@@ -32,6 +34,12 @@ import type { LogReference } from '../records/log-reference.ts';
 import type { HistoryContext } from './change-feed.ts';
 
 export type { HistoryContext };
+
+interface OpenedView {
+  readonly type: ObjectType<unknown>;
+  readonly options: unknown;
+  readonly view: Promise<unknown>;
+}
 
 /** Access to the objects at one log position. */
 export interface ObjectsAt {
@@ -57,7 +65,7 @@ export class Snapshot implements ObjectsAt {
   readonly #context: HistoryContext;
   readonly #directory: Directory;
   readonly #pin: Pin;
-  readonly #views = new Map<string, Promise<unknown>>();
+  readonly #views = new Map<string, Set<OpenedView>>();
 
   private constructor(context: HistoryContext, position: Position, directory: Directory) {
     this.#context = context;
@@ -96,13 +104,14 @@ export class Snapshot implements ObjectsAt {
   }
 
   /**
-   * Opens an object as it was at this position. An object that did not exist yet is empty. Only the
-   * `options` of the first call for a name are used. Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT,
-   * ERR_TRIMMED or ERR_CLOSED.
+   * Opens an object as it was at this position. An object that did not exist yet is empty. Calls with the same
+   * class and options share a view, and a call without options gets the first view of the class. Rejects with
+   * ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED or ERR_CLOSED.
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     return runTimeSliced(async () => {
       checkObject(type, name);
+      checkNotHidden(name);
       const { keeper } = type;
       if (keeper === undefined) return this.#object(type, name, options);
       const container = await this.#object(keeper, containerName(keeper), undefined);
@@ -145,16 +154,20 @@ export class Snapshot implements ObjectsAt {
   async #object<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
     const entry = this.#directory.find(name);
     if (entry !== undefined) checkType(name, typeNameOf(type), entry.type);
-    const known = this.#views.get(name);
-    if (known !== undefined) return (await known) as O;
+    const views = this.#views.get(name) ?? new Set();
+    for (const known of views) {
+      if (known.type === type && (options === undefined || sameOptions(known.options, options)))
+        return (await known.view) as O;
+    }
     const view = inRootContext(() =>
       this.replayed(type, name, options).then(({ object }) => object),
     );
-    this.#views.set(name, view);
+    const opened = { type, options, view };
+    this.#views.set(name, views.add(opened));
     try {
       return await view;
     } catch (error) {
-      this.#views.delete(name);
+      views.delete(opened);
       throw error;
     }
   }

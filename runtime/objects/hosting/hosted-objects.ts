@@ -9,6 +9,7 @@ import { detachedObject } from '../base/detached-binding.ts';
 import type { ObjectBinding, ObjectPlayer } from '../base/object-binding.ts';
 import { RecordedHistory } from '../base/object-state.ts';
 import {
+  checkNotHidden,
   checkObject,
   checkType,
   checkUnreservedName,
@@ -20,12 +21,14 @@ import {
   storesReferences,
   typeNameOf,
 } from '../base/object-type.ts';
-import { versionOfClass, versionUpdate } from '../base/object-version.ts';
+import { BUILT_IN_TYPE_NAMES, versionOfClass, versionUpdate } from '../base/object-version.ts';
 import type { Player } from '../base/player.ts';
+import type { Transactions } from '../changes/transactions.ts';
 import type { CheckpointRequests } from '../checkpoints/checkpoint-requests.ts';
 import type { Checkpointer } from '../checkpoints/checkpointer.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
 import type { DataQuota } from '../checkpoints/data-quota.ts';
+import type { LargeViews } from '../checkpoints/large-views.ts';
 import { RecordAppender } from '../checkpoints/record-appender.ts';
 import { Playback } from '../playback/playback.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
@@ -44,7 +47,12 @@ export interface HostedObject extends NewObject<unknown> {
   readonly type: ObjectType<unknown>;
   readonly options: unknown;
   readonly name: string;
+  /** True if only upgrade steps have opened the view. A call with another class or options replaces it. */
+  isProvisional: boolean;
 }
+
+/** Who opens an object: the application, one of its upgrade steps, or the library for a hidden object. */
+export type Opener = 'application' | 'step' | 'library';
 
 /** The dependencies of HostedObjects. */
 export interface HostingContext extends ThreadContext {
@@ -54,6 +62,8 @@ export interface HostingContext extends ThreadContext {
   readonly checkpointer: Pick<Checkpointer, 'waitUntilIdle'>;
   readonly compaction: Pick<Compaction, 'onViewOpened'>;
   readonly quota: Pick<DataQuota, 'objectCreated'>;
+  readonly largeViews: Pick<LargeViews, 'onDropped'>;
+  readonly transactions: Pick<Transactions, 'transact'>;
   /** Creates the binding for a new object. `host` is called with the object's view. */
   bind(entry: ObjectEntry, host: (player: ObjectPlayer) => void): ObjectBinding;
 }
@@ -129,20 +139,31 @@ export class HostedObjects {
     await directory.rename(from, to, client.memory.sequencer.trimMark(), durability);
   }
 
-  /** Opens an object, creating it if needed. Until it is dropped, each call returns the same instance. */
-  async open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
+  /** Opens an object, creating it if needed. Returns the same instance until that is dropped or replaced. */
+  async open<O>(type: ObjectType<O>, name: string, options: unknown, opener: Opener): Promise<O> {
     this.#context.openState.check();
     checkObject(type, name);
+    if (opener !== 'library') checkNotHidden(name);
     const { keeper } = type;
-    if (keeper === undefined) return this.#openSerialized(type, name, options);
-    const container = await this.#openSerialized(keeper, containerName(keeper), undefined);
+    if (keeper === undefined) return this.#openSerialized(type, name, options, opener);
+    const container = await this.#openSerialized(
+      keeper,
+      containerName(keeper),
+      undefined,
+      'library',
+    );
     return container.part(type as ObjectType<O & object>, name);
   }
 
-  async #openSerialized<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
+  async #openSerialized<O>(
+    type: ObjectType<O>,
+    name: string,
+    options: unknown,
+    opener: Opener,
+  ): Promise<O> {
     // Serialize the calls for one name, so that a later call finds the instance of the first.
     const before = this.#opening.get(name) ?? Promise.resolve();
-    const opening = before.catch(() => {}).then(() => this.#open(type, name, options));
+    const opening = before.catch(() => {}).then(() => this.#open(type, name, options, opener));
     this.#opening.set(name, opening);
     try {
       return (await opening) as O;
@@ -181,7 +202,7 @@ export class HostedObjects {
     return new RecordedHistory(this.#context.directory.objectOf(object)?.refers);
   }
 
-  async #open<O>(type: ObjectType<O>, name: string, options: unknown): Promise<O> {
+  async #open<O>(type: ObjectType<O>, name: string, options: unknown, opener: Opener): Promise<O> {
     const directory = this.#context.directory;
     const typeName = typeNameOf(type);
     let entry = directory.find(name);
@@ -194,12 +215,22 @@ export class HostedObjects {
     }
     checkType(name, typeName, entry.type);
     const known = this.byId.get(entry.id);
-    if (known !== undefined) return sameObject(known, type, options);
+    if (known !== undefined) {
+      if (!fits(known, type, options, opener)) {
+        if (!known.isProvisional) throw mismatchError(known, type, options);
+        // Try the constructor first, so that invalid options leave the open view intact.
+        detachedObject(type, entry.id, name, options);
+        await this.#closeProvisional(entry.id, known.player);
+        return this.#open(type, name, options, opener);
+      }
+      known.isProvisional &&= opener === 'step';
+      return known.object as O;
+    }
     const { id, since } = entry;
     const otherReplay = this.#replaying.get(id);
     if (otherReplay !== undefined) {
       await otherReplay.catch(() => {});
-      return this.#open(type, name, options);
+      return this.#open(type, name, options, opener);
     }
     const replay = this.#replay(type, { id, name, options }, since);
     this.#replaying.set(id, replay);
@@ -215,9 +246,9 @@ export class HostedObjects {
     if (currentName === undefined) {
       this.#context.playback.unhost(id);
       this.#context.sessions.unwatch(object);
-      return this.#open(type, name, options);
+      return this.#open(type, name, options, opener);
     }
-    this.byId.set(id, { type, options, name, object, player });
+    this.byId.set(id, { type, options, name, object, player, isProvisional: opener === 'step' });
     if (currentName !== name) this.renamed(id, currentName);
     this.#types.set(typeName, type);
     this.#context.compaction.onViewOpened(id, count);
@@ -225,6 +256,22 @@ export class HostedObjects {
     // here, because that read reports them.
     await this.#catchUp().catch(() => {});
     return object;
+  }
+
+  /** Closes a view that upgrade steps have opened, so that the object can be replayed into another view. */
+  async #closeProvisional(id: ObjectId, player: ObjectPlayer): Promise<void> {
+    const { checkpointer, largeViews, playback, run, sessions, transactions } = this.#context;
+    // Earlier calls need the view for their results, and a checkpoint in progress needs it for the state.
+    await transactions.transact(() => {});
+    await run(checkpointer.waitUntilIdle());
+    while (playback.isOccupied || playback.isFrozen) await run(pause(HOST_PAUSE_MS));
+    const hosted = this.byId.get(id);
+    if (hosted?.player !== player || !hosted.isProvisional) return;
+    this.byId.delete(id);
+    playback.unhost(id);
+    player.fail(replacedError(hosted.name));
+    sessions.unwatch(hosted.object);
+    largeViews.onDropped(id);
   }
 
   /**
@@ -331,13 +378,42 @@ function droppedError(name: string): TangoError {
   return new TangoError('ERR_DROPPED', text, { object: name });
 }
 
-/** Returns the open instance. Throws ERR_TYPE_MISMATCH or ERR_INVALID_ARGUMENT if class or options differ. */
-function sameObject<O>(known: HostedObject, type: ObjectType<O>, options: unknown): O {
+function replacedError(name: string): TangoError {
+  const text = 'the object has been opened again with another class or other options';
+  const remedy = 'an upgrade step opened this instance, so use the result of the later call';
+  return new TangoError('ERR_CLOSED', `${text}: name=${name}; ${remedy}`, { object: name });
+}
+
+/**
+ * Returns true if a call can use the open view. An upgrade step may predate some indexes or the durability of
+ * the application's built-in object. Neither affects what the step reads or stores.
+ */
+function fits(
+  known: HostedObject,
+  type: ObjectType<unknown>,
+  options: unknown,
+  opener: Opener,
+): boolean {
+  if (known.type !== type) return false;
+  if (sameOptions(known.options, options)) return true;
+  if (opener !== 'step' || known.isProvisional) return false;
+  if (!BUILT_IN_TYPE_NAMES.includes(typeNameOf(type))) return false;
+  const [opened, wanted] = [known.options ?? {}, options ?? {}] as { readonly indexes?: object }[];
+  const indexes = { ...opened.indexes, ...wanted.indexes };
+  return sameOptions(
+    { ...opened, durability: undefined, indexes: { ...opened.indexes } },
+    { ...wanted, durability: undefined, indexes },
+  );
+}
+
+function mismatchError(
+  known: HostedObject,
+  type: ObjectType<unknown>,
+  options: unknown,
+): TangoError {
   const { name } = known;
-  if (known.type !== type) {
-    const text = `the object is open as another class: name=${name}, class=${known.type.name}`;
-    throw new TangoError('ERR_TYPE_MISMATCH', text, { object: name });
-  }
-  if (sameOptions(known.options, options)) return known.object as O;
-  throw invalid('options', options, `the same as when this thread first opened ${name}`);
+  if (known.type === type)
+    return invalid('options', options, `the same as when this thread first opened ${name}`);
+  const text = `the object is open as another class: name=${name}, class=${known.type.name}`;
+  return new TangoError('ERR_TYPE_MISMATCH', text, { object: name });
 }
