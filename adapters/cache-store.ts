@@ -8,6 +8,8 @@
  */
 import { EventEmitter } from 'node:events';
 import { TangoError, type TangoSortedMap } from '../index.ts';
+import { storedKeysOf } from './cache-keys.ts';
+import { clientKeyOf } from './hits.ts';
 import { MapAccess } from './map-access.ts';
 import { checkSortedMap, type GivenSortedMap, ttlOf } from './maps.ts';
 import { checkOptions, ignoreIndex, type StoreOptions } from './options.ts';
@@ -89,31 +91,43 @@ export abstract class CacheStore extends EventEmitter {
 
   /** Resolves to the value of a key, or undefined if it is absent or has expired. */
   async get<Value>(key: string): Promise<Value | undefined> {
-    const mapKey = this.#keyOf(key);
-    return this.#access.read(() => this.#access.map.get(mapKey) as Value | undefined);
+    const mapKeys = this.#keysOf(key);
+    return this.#access.read(() => {
+      const { map } = this.#access;
+      if (mapKeys.length === 1) return map.get(mapKeys[0]) as Value | undefined;
+      return map.getMany(mapKeys).find(isDefined) as Value | undefined;
+    });
   }
 
   /** Resolves to the values of several keys, read from one snapshot. */
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    const mapKeys = keys.map((key) => this.#keyOf(key));
-    return this.#access.read(() => this.#access.map.getMany(mapKeys) as (Value | undefined)[]);
+    const mapKeys = keys.map((key) => this.#keysOf(key));
+    return this.#access.read(() => {
+      const values = this.#access.map.getMany(mapKeys.flat()) as (Value | undefined)[];
+      let next = 0;
+      return mapKeys.map(({ length }) => values.slice(next, (next += length)).find(isDefined));
+    });
   }
 
   /** Resolves to true if the key is present. */
   async has(key: string): Promise<boolean> {
-    const mapKey = this.#keyOf(key);
-    return this.#access.read(() => this.#access.map.has(mapKey));
+    const mapKeys = this.#keysOf(key);
+    return this.#access.read(() => this.#hasAny(mapKeys));
   }
 
   /** Resolves to whether each of the keys is present. */
   async hasMany(keys: string[]): Promise<boolean[]> {
-    const mapKeys = keys.map((key) => this.#keyOf(key));
-    return this.#access.read(() => mapKeys.map((key) => this.#access.map.has(key)));
+    const mapKeys = keys.map((key) => this.#keysOf(key));
+    return this.#access.read(() => mapKeys.map((forms) => this.#hasAny(forms)));
   }
 
   /** Deletes a key. Resolves to true if it was present. */
   async delete(key: string): Promise<boolean> {
-    return this.#access.track(this.#access.map.delete(this.#keyOf(key)));
+    const { map, log } = this.#access;
+    const mapKeys = this.#keysOf(key);
+    return this.#access.track(
+      mapKeys.length === 1 ? map.delete(mapKeys[0]) : log.transact(() => this.#deleteAll(mapKeys)),
+    );
   }
 
   /**
@@ -134,7 +148,7 @@ export abstract class CacheStore extends EventEmitter {
     const access = this.#access;
     const range = this.#range();
     for (const [[, key], value] of await access.read(() => access.map.range(range))) {
-      yield [key, value as Awaited<Value>];
+      yield [this.#hasTextKeys ? clientKeyOf(key) : key, value as Awaited<Value>];
       await access.yieldIfDue();
     }
   }
@@ -152,11 +166,18 @@ export abstract class CacheStore extends EventEmitter {
    * zero or negative, the key is deleted instead.
    */
   protected async put(key: string, value: unknown, leftMs: number | undefined): Promise<boolean> {
-    if (leftMs !== undefined && leftMs <= 0) await this.delete(key);
-    else {
-      const options = leftMs === undefined ? undefined : { ttlMs: ttlOf(leftMs) };
-      await this.#access.track(this.#access.map.set(this.#keyOf(key), value, options));
-    }
+    if (leftMs !== undefined && leftMs <= 0) return this.delete(key).then(() => true);
+    const { map, log } = this.#access;
+    const options = leftMs === undefined ? undefined : { ttlMs: ttlOf(leftMs) };
+    const mapKeys = this.#keysOf(key);
+    const replace = (): void => {
+      const text = clientKeyOf(key);
+      this.#deleteAll(mapKeys.filter(([, stored]) => stored !== text));
+      map.setSync([mapKeys[0][0], text], value, options);
+    };
+    await this.#access.track(
+      mapKeys.length === 1 ? map.set(mapKeys[0], value, options) : log.transact(replace),
+    );
     return true;
   }
 
@@ -191,6 +212,27 @@ export abstract class CacheStore extends EventEmitter {
     throw outsideKeyvError();
   }
 
+  /** Whether keys are converted to strings, as Keyv's own stores do when they add the namespace. */
+  get #hasTextKeys(): boolean {
+    return this.olderKeyvs === 0 && Boolean(this.#namespace);
+  }
+
+  /** Returns the keys of the map that may hold the entry for `key`. See cache-keys.ts. */
+  #keysOf(key: string): CacheKey[] {
+    if (!this.#hasTextKeys) return [this.#keyOf(key)];
+    return storedKeysOf(key).map((stored) => this.#keyOf(stored as string));
+  }
+
+  #hasAny(mapKeys: readonly CacheKey[]): boolean {
+    return mapKeys.some((key) => this.#access.map.has(key));
+  }
+
+  /** Deletes keys in a transaction. Returns true if any of them was present. */
+  #deleteAll(mapKeys: readonly CacheKey[]): boolean {
+    const { map } = this.#access;
+    return mapKeys.filter((key) => map.has(key) && map.deleteSync(key)).length > 0;
+  }
+
   #keyOf(key: string): CacheKey {
     if (this.#sharedBy.length === 0) return [this.#namespace ?? '', key];
     const namespace = this.#sharedBy.find((name) => key.startsWith(`${name}:`));
@@ -201,6 +243,10 @@ export abstract class CacheStore extends EventEmitter {
   #range(): { prefix: [string] } {
     return { prefix: [this.#namespace ?? ''] };
   }
+}
+
+function isDefined(value: unknown): boolean {
+  return value !== undefined;
 }
 
 /** Returns true if no key can start with more than one of these namespaces. */

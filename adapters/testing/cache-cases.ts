@@ -23,6 +23,46 @@ export const cacheCases: Cases = {
     }
   },
 
+  async 'keyv: keys of any type behave as they do with a Map as the store'({ sortedMaps }) {
+    const [map] = await sortedMaps();
+    const id = { toString: () => '65a1' };
+    const run = async (keyv: Keyv, keys: unknown[]) => {
+      const seen: unknown[] = [];
+      for (const key of keys as string[]) {
+        await keyv.set(key, 'old');
+        seen.push(await keyv.get(String(key)), await keyv.hasMany([key, String(key)]));
+        seen.push(await keyv.delete(String(key)), await keyv.getMany(['other', key]));
+        await keyv.set(key, 'new');
+      }
+      for await (const [key] of keyv.iterator()) seen.push(`${typeof key} ${key}`);
+      return [seen.slice(0, 4 * keys.length), seen.slice(4 * keys.length).sort()];
+    };
+    for (const options of [{}, { namespace: 'users' }]) {
+      const keys = [42, 1.5, 7n, true, ...(options.namespace ? [id, Buffer.from('ab')] : [])];
+      const [usual, own] = [new Map(), store(map)].map((to) => new Keyv({ ...options, store: to }));
+      assert.deepEqual(await run(own, keys), await run(usual, keys));
+    }
+  },
+
+  async 'keyv: an entry that was stored under a number is read, replaced and deleted'({
+    sortedMaps,
+  }) {
+    const [map] = await sortedMaps();
+    const users = store(map);
+    users.namespace = 'users';
+    const stored = [1, 2, 3, 4n, ['a', 5]] as unknown as string[];
+    for (const key of stored) await map.set(['users', key], 'old');
+    assert.deepEqual(await users.getMany(stored), Array(5).fill('old'));
+    assert.equal(await users.get('1'), 'old');
+    await users.set('2', 'new');
+    assert.deepEqual(await users.deleteMany(['3', '4', stored[4]]), [true, true, true]);
+    assert.deepEqual(await users.getMany(stored), ['old', 'new', undefined, undefined, undefined]);
+    assert.deepEqual(await collect(users.iterator!()), [
+      ['1', 'old'],
+      ['2', 'new'],
+    ]);
+  },
+
   async 'keyv: has and delete report whether a key existed'({ sortedMaps }) {
     const [one, other] = (await sortedMaps()).map(store);
     assert.equal(new Keyv(one).store, one, 'used without a bridge');
