@@ -140,7 +140,10 @@ export interface Client {
   readonly callSync?: (() => unknown) | undefined;
   /** The number of operations that one call performs. Defaults to 1. */
   readonly operationsPerCall?: number;
-  /** Counters that the calls increment. `failed` and `retried` become the results of the same names. */
+  /**
+   * Counters that the calls increment. `failed` and `retried` become the results of the same names. A call
+   * that increments `failed` is left out of the latencies, and must do so after its last `await`.
+   */
   readonly counts?: Record<string, number>;
   /** A log that the client opened itself. Its statistics are used if the trial has no log. */
   readonly tango?: Tango | undefined;

@@ -8,6 +8,7 @@ import { processMs } from '../../cli/run/service-gaps.ts';
 import type { OpenOptions, Tango, TangoHandle } from '../../index.ts';
 import type { Client } from '../define-workload.ts';
 import { type Counts, difference, statsOf } from './evidence.ts';
+import { watchFailures } from './failed-calls.ts';
 import { isBlocking, paceOf, type RateShare, runLoad } from './load.ts';
 import { LoadRecord, type RecordPlan } from './load-record.ts';
 import { explain, Resources } from './module-calls.ts';
@@ -99,6 +100,7 @@ function checkClient(opened: Client | undefined): Client {
 async function load({ ms, window, share, calls, ...request }: LoadRequest) {
   const { counts = {}, tango } = client;
   for (const name of Object.keys(counts)) counts[name] = 0;
+  watchFailures(counts, record, window > 1);
   const before = statsOf(tango);
   // Convert the request's times from the machine's clock to this thread's clock.
   const offsetMs = processMs() - time.now();

@@ -1,10 +1,11 @@
 /**
  * Records the operations of one client in shared memory, so that the data survives if its thread is killed:
  *
- *   | latency buckets | service-time buckets | buckets of each kind | operations | operations per interval |
+ *   | buckets: latency, service time, backlog, each kind | calls: all, each kind | operations: all, intervals |
  *
  * The service time of a call runs from its actual start. In a paced load, the latency runs from its scheduled
- * start. In an unpaced load (no target rate) the two are equal, and only the latency is recorded.
+ * start. In an unpaced load (no target rate) the two are equal, and only the latency is recorded. A call
+ * that fails is counted, but has no times. The backlog consists of the calls that were due but never started.
  *
  * The buckets match an HdrHistogram with three significant digits, so the conversion is lossless. Recording
  * costs about 5 ns, and reading the clock 40 to 100 ns (Node 20). `recordValue` of hdr-histogram-js is not
@@ -36,30 +37,44 @@ export interface RecordPlan {
   readonly kinds?: readonly string[] | undefined;
 }
 
+interface KindRecord {
+  readonly buckets: Float64Array;
+  /** The index of the kind's count of calls. */
+  readonly index: number;
+}
+
 export class LoadRecord {
   /** Pass this buffer to the constructor in another thread to share the record. */
   readonly buffer: SharedArrayBuffer;
   readonly #latency: Float64Array;
   readonly #service: Float64Array;
+  readonly #backlog: Float64Array;
+  readonly #calls: Float64Array;
   readonly #ended: Float64Array;
   readonly #intervalMs: number;
-  readonly #kinds: ReadonlyMap<unknown, Float64Array> | undefined;
+  readonly #kinds: ReadonlyMap<unknown, KindRecord> | undefined;
   readonly #operations: Float64Array;
   #startMs = 0;
+  /** Set if the call that is recorded next has failed. See failed-calls.ts. */
+  hasFailed = false;
 
   constructor({ ms, intervalMs, kinds }: RecordPlan, buffer?: SharedArrayBuffer) {
     // The epsilon prevents a rounding error from adding an interval, as with 0.3 s in tenths.
     const intervals = Math.ceil(ms / intervalMs - 1e-6);
-    const buckets = (2 + (kinds?.length ?? 0)) * BUCKETS;
-    const bytes = (buckets + 1 + intervals) * Float64Array.BYTES_PER_ELEMENT;
+    const buckets = (3 + (kinds?.length ?? 0)) * BUCKETS;
+    const operationsAt = buckets + 1 + (kinds?.length ?? 0);
+    const bytes = (operationsAt + 1 + intervals) * Float64Array.BYTES_PER_ELEMENT;
     this.buffer = buffer ?? new SharedArrayBuffer(bytes);
     const counts = new Float64Array(this.buffer);
     const histogram = (i: number) => counts.subarray(i * BUCKETS, (i + 1) * BUCKETS);
     this.#latency = histogram(0);
     this.#service = histogram(1);
-    this.#kinds = kinds && new Map(kinds.map((kind, i) => [kind, histogram(2 + i)]));
-    this.#operations = counts.subarray(buckets, buckets + 1);
-    this.#ended = counts.subarray(buckets + 1);
+    this.#backlog = histogram(2);
+    this.#kinds =
+      kinds && new Map(kinds.map((kind, i) => [kind, { buckets: histogram(3 + i), index: 1 + i }]));
+    this.#calls = counts.subarray(buckets, operationsAt);
+    this.#operations = counts.subarray(operationsAt, operationsAt + 1);
+    this.#ended = counts.subarray(operationsAt + 1);
     this.#intervalMs = intervalMs;
   }
 
@@ -72,6 +87,7 @@ export class LoadRecord {
   begin(startMs: number): void {
     new Float64Array(this.buffer).fill(0);
     this.#startMs = startMs;
+    this.hasFailed = false;
   }
 
   /** Records an unpaced call that performed `operations` operations and returned `result`. */
@@ -82,19 +98,38 @@ export class LoadRecord {
 
   /** Records a paced call that was scheduled for `dueMs`. */
   addPaced(dueMs: number, beganMs: number, endedMs: number, count: number, result?: unknown): void {
-    this.#service[bucketOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
+    if (!this.hasFailed) this.#service[bucketOf((endedMs - beganMs) * NANOSECONDS_PER_MS)]++;
     this.#addLatency(endedMs - dueMs, result);
     this.count(beganMs, endedMs, count);
   }
 
+  /**
+   * Records `calls` calls that were due but never started. The first has waited `longestMs`, and each later
+   * call `everyMs` less. The cost does not depend on their number, which may be billions.
+   */
+  addBacklog(calls: number, longestMs: number, everyMs: number): void {
+    for (let added = 0; added < calls; ) {
+      const ms = longestMs - added * everyMs;
+      const bucket = bucketOf(ms * NANOSECONDS_PER_MS);
+      const widthMs = Math.max(0, ms - lowestValueOf(bucket) / NANOSECONDS_PER_MS);
+      const inBucket = Math.min(calls - added, 1 + Math.floor(widthMs / everyMs));
+      this.#backlog[bucket] += inBucket;
+      added += inBucket;
+    }
+  }
+
   #addLatency(ms: number, kind: unknown): void {
     const bucket = bucketOf(ms * NANOSECONDS_PER_MS);
-    this.#latency[bucket]++;
+    const timedCalls = this.hasFailed ? 0 : 1;
+    this.hasFailed = false;
+    this.#latency[bucket] += timedCalls;
+    this.#calls[0]++;
     if (this.#kinds === undefined) return;
-    const counts = this.#kinds.get(kind);
-    if (counts === undefined)
+    const ofKind = this.#kinds.get(kind);
+    if (ofKind === undefined)
       throw new Error(`a call must return one of the kinds: result=${kind}`);
-    counts[bucket]++;
+    ofKind.buckets[bucket] += timedCalls;
+    this.#calls[ofKind.index]++;
   }
 
   /**
@@ -128,10 +163,17 @@ export class LoadRecord {
   /** Adds this record to the totals of all clients. */
   addTo(totals: LoadTotals): void {
     addBuckets(this.#latency, totals.latency);
+    addBuckets(this.#backlog, totals.latency);
     addBuckets(this.#service, totals.service);
-    for (const [kind, counts] of this.#kinds ?? []) {
-      totals.kinds[String(kind)] ??= emptyHistogram();
-      addBuckets(counts, totals.kinds[String(kind)]);
+    totals.calls += this.#calls[0];
+    totals.backlog += sumOf(this.#backlog);
+    for (const [kind, { buckets, index }] of this.#kinds ?? []) {
+      const name = String(kind);
+      totals.kinds[name] ??= emptyHistogram();
+      addBuckets(buckets, totals.kinds[name]);
+      // A call that never started has no kind, so each kind gets its share of the backlog.
+      addBuckets(this.#backlog, totals.kinds[name], sumOf(buckets) / (sumOf(this.#latency) || 1));
+      totals.callsByKind[name] = (totals.callsByKind[name] ?? 0) + this.#calls[index];
     }
     for (const [i, operations] of this.#ended.entries()) {
       totals.ended[i] = (totals.ended[i] ?? 0) + operations;
@@ -144,12 +186,18 @@ export interface LoadTotals {
   readonly latency: Histogram;
   readonly service: Histogram;
   readonly kinds: Record<string, Histogram>;
+  /** The number of completed calls, including the calls that failed. */
+  calls: number;
+  readonly callsByKind: Record<string, number>;
+  /** The number of calls that were due but never started. */
+  backlog: number;
   /** The number of completed operations in each interval. */
   readonly ended: number[];
 }
 
 export function emptyTotals(): LoadTotals {
-  return { latency: emptyHistogram(), service: emptyHistogram(), kinds: {}, ended: [] };
+  const histograms = { latency: emptyHistogram(), service: emptyHistogram(), kinds: {} };
+  return { ...histograms, calls: 0, callsByKind: {}, backlog: 0, ended: [] };
 }
 
 export function emptyHistogram(): Histogram {
@@ -181,8 +229,16 @@ function lowestValueOf(bucket: number): number {
   return (bucket - (shift << SUB_BUCKET_BITS)) * 2 ** shift;
 }
 
-function addBuckets(counts: Float64Array, histogram: Histogram): void {
-  for (let bucket = 0; bucket < BUCKETS; bucket++) {
-    if (counts[bucket] > 0) histogram.recordValueWithCount(lowestValueOf(bucket), counts[bucket]);
+/** Adds the fraction `share` of the counts. Rounding errors carry over to the next bucket. */
+function addBuckets(counts: Float64Array, histogram: Histogram, share = 1): void {
+  for (let bucket = 0, total = 0, added = 0; bucket < BUCKETS; bucket++) {
+    total += counts[bucket];
+    const count = Math.round(total * share) - added;
+    if (count > 0) histogram.recordValueWithCount(lowestValueOf(bucket), count);
+    added += count;
   }
+}
+
+function sumOf(counts: Float64Array): number {
+  return counts.reduce((sum, count) => sum + count, 0);
 }

@@ -33,6 +33,7 @@ function recorder(): { rows: Row[]; record: LoadRecord } {
   const record = {
     add: (beganMs: number, endedMs: number) => rows.push([beganMs, beganMs, endedMs]),
     addPaced: (...row: Row) => rows.push([row[0], row[1], row[2]]),
+    addBacklog: () => {},
   };
   return { rows, record: record as unknown as LoadRecord };
 }

@@ -3,8 +3,9 @@
  *
  *   unpaced   `window` calls are in flight, and each completed call starts the next one.
  *   paced     Calls are scheduled at equal intervals. A call starts on schedule, or as soon as fewer than
- *             `window` calls are in flight. A call that has not started when the load ends is dropped.
- *             Latency is measured from the scheduled start, so it includes the wait for earlier calls.
+ *             `window` calls are in flight. Latency is measured from the scheduled start, so it includes the
+ *             wait for earlier calls. A call that has not started when the load ends is not made, and its
+ *             latency is the time that it has waited when the last call completes.
  */
 import type { Client } from '../define-workload.ts';
 import type { LoadRecord } from './load-record.ts';
@@ -99,14 +100,21 @@ function checkBlocked(result: unknown): unknown {
 function runCounted(callSync: () => unknown, endMs: number, calls: number, load: Load): void {
   const { record, time, operations } = load;
   const endedMs = new Float64Array(calls + 1);
+  const hasFailed = new Uint8Array(calls + 1);
   endedMs[0] = time.now();
   for (let call = 1, now = 0; call <= calls || now < endMs; call++) {
     checkBlocked(callSync());
     now = time.now();
-    if (call <= calls) endedMs[call] = now;
-    else record.count(now, now, operations);
+    if (call <= calls) {
+      endedMs[call] = now;
+      hasFailed[call] = record.hasFailed ? 1 : 0;
+      record.hasFailed = false;
+    } else record.count(now, now, operations);
   }
-  for (let call = 0; call < calls; call++) record.add(endedMs[call], endedMs[call + 1], operations);
+  for (let call = 1; call <= calls; call++) {
+    record.hasFailed = hasFailed[call] === 1;
+    record.add(endedMs[call - 1], endedMs[call], operations);
+  }
 }
 
 async function runBlockingUnpaced(
@@ -156,7 +164,7 @@ async function runBlockingPaced(
     if (scheduledMs >= endMs) return;
     if (time.now() < scheduledMs) await time.wait(scheduledMs, true);
     const beganMs = time.now();
-    if (beganMs >= endMs) return;
+    if (beganMs >= endMs) return recordBacklog(record, scheduledMs, everyMs, endMs, beganMs);
     const result = checkBlocked(callSync());
     const endedMs = time.now();
     record.addPaced(scheduledMs, beganMs, endedMs, operations, result);
@@ -178,15 +186,26 @@ async function runAsyncPaced(
     const result = await call();
     record.addPaced(scheduledMs, beganMs, time.now(), operations, result);
   };
-  for (let number = 0; ; number++) {
-    const scheduledMs = firstMs + number * everyMs;
-    if (scheduledMs >= endMs) break;
+  let scheduledMs = firstMs;
+  for (let number = 1; scheduledMs < endMs; scheduledMs = firstMs + number++ * everyMs) {
     if (time.now() < scheduledMs) await time.wait(scheduledMs, false);
     await inFlight.untilFewerThan(window);
     if (time.now() >= endMs) break;
     inFlight.add(callOnce(scheduledMs));
   }
   await inFlight.untilFewerThan(1);
+  if (scheduledMs < endMs) recordBacklog(record, scheduledMs, everyMs, endMs, time.now());
+}
+
+/** Records the calls that were scheduled from `firstMs` until `endMs`, and are still waiting at `nowMs`. */
+function recordBacklog(
+  record: LoadRecord,
+  firstMs: number,
+  everyMs: number,
+  endMs: number,
+  nowMs: number,
+): void {
+  record.addBacklog(Math.ceil((endMs - firstMs) / everyMs), nowMs - firstMs, everyMs);
 }
 
 class CallsInFlight {

@@ -16,7 +16,7 @@ function measured(count: number, ended: number[]): LoadTotals {
     totals.latency.recordValue(i * 1000);
     totals.service.recordValue(500);
   }
-  return { ...totals, ended };
+  return { ...totals, calls: count, ended };
 }
 
 results('reports the rate, latencies in microseconds, and counts per tenth of a second', () => {

@@ -16,7 +16,7 @@ const REACHED_SHARE = 0.99;
 /** `intervalMs` is the length of each interval of `totals.ended`. */
 export function resultOf(
   { point, seconds, rate }: Trial,
-  { latency, service, kinds, ended }: LoadTotals,
+  { latency, service, kinds, calls, callsByKind, backlog, ended }: LoadTotals,
   findings: Findings = {},
   intervalMs = TENTH_OF_SECOND_MS,
 ): TrialResult {
@@ -25,7 +25,7 @@ export function resultOf(
   const histograms = { latency, ...(rate !== undefined && { service }), ...kinds };
   for (const [name, histogram] of Object.entries(histograms)) {
     Object.assign(figures, latencyMetrics(name, histogram));
-    if (name in kinds) figures[`${name}_count`] = histogram.totalCount;
+    if (name in kinds) figures[`${name}_count`] = callsByKind[name];
   }
   const notes = [...(findings.notes ?? [])];
   if (rate !== undefined && perSecond < REACHED_SHARE * rate) {
@@ -36,13 +36,19 @@ export function resultOf(
       `The target was ${target} ${operationsOf(point.workload)} per second, but only ${reached} ` +
         'completed. Latency is measured from the scheduled start, so it grows as the clients fall behind.',
     );
+    if (backlog > 0) {
+      notes.push(
+        `${backlog.toLocaleString('en-US')} calls were due but never started. Each counts with the time ` +
+          'that it had waited at the end, so the latencies are lower bounds.',
+      );
+    }
   }
   const encoded: Record<string, string> = {};
   for (const [name, histogram] of [...Object.entries(histograms), ...timeHistograms(findings)]) {
     encoded[name] = hdr.encodeIntoCompressedBase64(histogram);
   }
   return {
-    figures: { ...figures, count: latency.totalCount, ...findings.figures },
+    figures: { ...figures, count: calls, ...findings.figures },
     histograms: encoded,
     tenths: sumsOf(ended, TENTH_OF_SECOND_MS / intervalMs),
     ...(findings.timeline && { timeline: findings.timeline }),

@@ -62,7 +62,7 @@ export interface PoolStats {
    * `close()` terminated are not counted.
    */
   readonly exits: number;
-  /** How long tasks ran in their threads. Covers the tasks that returned or threw. */
+  /** How long tasks ran in their threads. Covers only the tasks that returned. */
   readonly runMs: TaskTimes;
   /**
    * The time from calling `run` until it settled, minus the time in `runMs`. It is mainly the wait for a
@@ -221,9 +221,9 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
     const startMs = performance.now();
     try {
       const outcome = await this.#enqueueAndRun({ task, input }, transferList, signal);
+      if ('error' in outcome) throw errorFrom(outcome.error);
       recordMs(this.#runTimes, outcome.ms);
       recordMs(this.#waitTimes, performance.now() - startMs - outcome.ms);
-      if ('error' in outcome) throw errorFrom(outcome.error);
       this.#completed++;
       return outcome.value as R;
     } catch (error) {

@@ -94,7 +94,7 @@ test('a step shares a map that the program has opened with a later index', async
     { indexes: { other: String } },
     { indexes: { plan: String } },
   ]) {
-    const step = () => tango.map('users', options);
+    const step = () => tango.map('users', options as never);
     assert.is(await codeOf(() => tango.upgrade([addAdmin, step])), INVALID);
   }
 });
@@ -106,7 +106,7 @@ test('no call accepts the name of a hidden object', async () => {
     const kinds = ['map', 'sortedMap', 'register', 'lock'] as const;
     return [
       ...[tango, snapshot as unknown as Tango].flatMap((from) => [
-        ...kinds.map((kind) => () => from[kind](name)),
+        ...kinds.map((kind) => () => from[kind as 'map'](name)),
         () => from.object(totalClass(1), name),
       ]),
       () => tango.drop(name),

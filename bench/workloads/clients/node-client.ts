@@ -54,7 +54,9 @@ export async function client({ data: task, index, use }: ClientContext<NodeTask>
     for (let i = 0; i < burst; i++) if (!blocking?.(number++) && isRead) counts.failed++;
   };
   const call = async (): Promise<void> => {
-    for (let i = 0; i < burst; i++) if (!(await awaited?.(number++)) && isRead) counts.failed++;
+    let failed = 0;
+    for (let i = 0; i < burst; i++) if (!(await awaited?.(number++)) && isRead) failed++;
+    counts.failed += failed;
   };
   return {
     callSync: blocking && callSync,

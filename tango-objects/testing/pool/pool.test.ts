@@ -161,6 +161,13 @@ inLongRun(pools)('rejects tasks if the module does not load', async () => {
   for (let i = 0; i < 2; i++) assert.is(await codeOf(() => deadly.run('x')), 'ERR_ACTOR_EXITED');
 });
 
+pools('leaves a task that throws out of its times', async () => {
+  const before = shared.stats();
+  await thrown(shared.run('fail', 'range'));
+  const { failed, runMs, waitMs } = shared.stats();
+  assert.equal([failed, runMs, waitMs], [before.failed + 1, before.runMs, before.waitMs]);
+});
+
 pools('rejects with the error that a task throws', async () => {
   const error = await thrownTango(shared.run('fail', 'tango'));
   const { code, message, position, object, key } = error;
