@@ -66,6 +66,12 @@ export function checkKeys(what: string, options: unknown, known: readonly string
   if (typeof options !== 'object' || options === null) {
     throw invalid('options', options, 'an object');
   }
+  // A value such as an AbortSignal has no keys, so it would pass for empty options.
+  const builtIn = Object.getPrototypeOf(options) !== Object.prototype && builtInNameOf(options);
+  if (builtIn) {
+    const text = `the options of ${what} must be an object with some of ${known.join(', ')}`;
+    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: class=${builtIn}`);
+  }
   for (const key of Object.keys(options)) {
     if (known.includes(key)) continue;
     const nearest = nearestWord(key, known);
@@ -73,6 +79,13 @@ export function checkKeys(what: string, options: unknown, known: readonly string
     const text = `${what} accepts only ${known.join(', ')}: option=${show(key)}${hint}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text);
   }
+}
+
+const BUILT_IN_TAG = /^\[object (AbortSignal|\w*Array|ArrayBuffer|Date|Promise|RegExp|URL)\]$/;
+
+/** Returns the class name of a built-in value that may be passed by mistake for options, or undefined. */
+export function builtInNameOf(value: unknown): string | undefined {
+  return BUILT_IN_TAG.exec(Object.prototype.toString.call(value))?.[1];
 }
 
 /** Returns the known word that is most similar to `word`, or undefined if none is similar enough. */

@@ -31,6 +31,7 @@ import {
   type ProjectionChange,
 } from './recovery/projection-change.ts';
 import type { StreamCursor } from './stream-cursor.ts';
+import { hasOptions, hasSurplus, rejectSurplus, surplusError } from './surplus-arguments.ts';
 
 /** The options of {@link SharedLog.append} and {@link SharedLog.appendMany}. */
 export interface AppendOptions {
@@ -219,6 +220,7 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   read(position: Position): Promise<LogEntry> {
+    if (hasSurplus(arguments, 1)) return rejectSurplus('read', arguments, 1);
     return timeSliced(this.#read(position));
   }
 
@@ -227,6 +229,7 @@ export class SharedLog {
    * read from the store's file. See {@link read}.
    */
   readSync(position: Position): LogEntry {
+    if (hasSurplus(arguments, 1)) throw surplusError('readSync', arguments, 1);
     this.#openState.check();
     checkPosition(position);
     this.#syncStore();
@@ -273,6 +276,7 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   fill(position: Position): Promise<LogEntry> {
+    if (hasSurplus(arguments, 1)) return rejectSurplus('fill', arguments, 1);
     return runTimeSliced(async () =>
       toPublicEntry(await this.#run(this.#belowTail(position, decidePosition))),
     );
@@ -280,6 +284,7 @@ export class SharedLog {
 
   /** Decides the contents of a position, and blocks the thread until that is done. See {@link fill}. */
   fillSync(position: Position): LogEntry {
+    if (hasSurplus(arguments, 1)) throw surplusError('fillSync', arguments, 1);
     return toPublicEntry(this.#runSync(this.#belowTail(position, decidePosition)));
   }
 
@@ -294,11 +299,13 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   trim(position: Position): Promise<void> {
+    if (hasSurplus(arguments, 1)) return rejectSurplus('trim', arguments, 1);
     return runTimeSliced(async () => this.#run(this.#belowTail(position, trimEntry)));
   }
 
   /** Removes the entry at one position, and blocks the thread until that is done. See {@link trim}. */
   trimSync(position: Position): void {
+    if (hasSurplus(arguments, 1)) throw surplusError('trimSync', arguments, 1);
     this.#runSync(this.#belowTail(position, trimEntry));
   }
 
@@ -317,11 +324,13 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   trimPrefix(position: Position): Promise<void> {
+    if (hasOptions(arguments, 1)) return rejectSurplus('trimPrefix', arguments, 1);
     return runTimeSliced(async () => this.#run(this.#trimPrefixProcedure(position)));
   }
 
   /** Removes every entry below a position, and blocks until that is done. See {@link trimPrefix}. */
   trimPrefixSync(position: Position): void {
+    if (hasOptions(arguments, 1)) throw surplusError('trimPrefixSync', arguments, 1);
     this.#runSync(this.#trimPrefixProcedure(position));
   }
 
@@ -376,6 +385,7 @@ export class SharedLog {
    * ```
    */
   stream(stream: StreamId, from?: Position): StreamCursor {
+    if (hasSurplus(arguments, 2)) throw surplusError('stream', arguments, 2);
     this.#openState.check();
     checkStreams([stream]);
     if (from !== undefined) checkPosition(from, 'from');
@@ -405,6 +415,7 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   projection(): Projection {
+    if (hasSurplus(arguments, 0)) throw surplusError('projection', arguments, 0);
     this.#openState.check();
     this.#link.client.refreshProjection();
     return structuredClone(this.#link.client.map.projection);

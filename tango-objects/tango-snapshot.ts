@@ -13,7 +13,7 @@ import type { TangoLogMap } from './map/tango-log-map.ts';
 import type { TangoMap } from './map/tango-map.ts';
 import { TangoSortedMap } from './map/tango-sorted-map.ts';
 import { TangoNamespace } from './namespace/tango-namespace.ts';
-import { openLock, openMap, openObject } from './open-object.ts';
+import { openLock, openMap, openObject, openWithOptions } from './open-object.ts';
 import { TangoQueue } from './queue/tango-queue.ts';
 import { TangoRegister } from './register/tango-register.ts';
 import { TangoSet } from './set/tango-set.ts';
@@ -62,7 +62,7 @@ export class TangoSnapshot {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
-    return this.#snapshot.object(type, name, options);
+    return openWithOptions(type, options, () => this.#snapshot.object(type, name, options));
   }
 
   /** Opens the register as it was at the snapshot's position. */

@@ -11,11 +11,12 @@ import type { ObjectOptions } from '../runtime/log/durability.ts';
 import type { FeedIterable } from '../runtime/log/feed.ts';
 import { runTimeSliced, timeSliced } from '../runtime/log/time-slices.ts';
 import { inTransactionError } from '../runtime/objects/base/object-binding.ts';
-import { checkName, checkNotHidden } from '../runtime/objects/base/object-type.ts';
+import { checkName, checkNotHidden, type ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
 import type { MigrateOptions } from '../runtime/options/call-options.ts';
 import type { OpenOptions } from '../runtime/options/open-options.ts';
+import { hasOptions, hasSurplus, rejectSurplus } from '../runtime/surplus-arguments.ts';
 import { Tango as RuntimeTango } from '../runtime/tango.ts';
 import type { TangoHandle, TangoParts } from '../runtime/tango-handle.ts';
 import { createMembers, type PoolMembers, stopMembers } from '../shared-memory/pool-members.ts';
@@ -40,7 +41,7 @@ import { TangoSortedMap } from './map/tango-sorted-map.ts';
 import { type MetricsOptions, metricsText } from './monitoring/metrics.ts';
 import { type ObjectInfo, objectInfos } from './monitoring/object-info.ts';
 import { TangoNamespace } from './namespace/tango-namespace.ts';
-import { openLock, openMap, openObject } from './open-object.ts';
+import { openLock, openMap, openObject, openWithOptions } from './open-object.ts';
 import type { PoolOptions } from './pool/pool-options.ts';
 import { checkPoolOptions } from './pool/pool-options.ts';
 import { TangoPool } from './pool/tango-pool.ts';
@@ -162,6 +163,7 @@ export class Tango extends RuntimeTango {
    *   closed anyway.
    */
   override close(): Promise<void> {
+    if (hasOptions(arguments, 0)) return rejectSurplus('close', arguments, 0);
     if (this.#closing === undefined && this.#pools.size === 0) return this.#closeLog();
     this.#closing ??= inRootContext(async () => {
       // Stop the jobs BEFORE the pools close. Otherwise a job that awaits a pool task would fail and lose
@@ -190,6 +192,10 @@ export class Tango extends RuntimeTango {
     // and jobs objects that were added during the migration.
     await stopThreads(next.world, this.#threadsAtClose);
     return next;
+  }
+
+  override object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
+    return openWithOptions(type, options, () => super.object(type, name, options));
   }
 
   /** Opens or creates a register, which holds a single value. See {@link TangoRegister}. */
@@ -300,6 +306,7 @@ export class Tango extends RuntimeTango {
    * ```
    */
   rename(from: string, to: string): Promise<void> {
+    if (hasOptions(arguments, 2)) return rejectSurplus('rename', arguments, 2);
     if (this.world.transactions.isInBody) throw inTransactionError('an object is renamed');
     return timeSliced(this.world.hosted.rename(from, to));
   }
@@ -329,6 +336,7 @@ export class Tango extends RuntimeTango {
    * ```
    */
   upgrade(steps: readonly UpgradeStep[]): Promise<void> {
+    if (hasOptions(arguments, 1)) return rejectSurplus('upgrade', arguments, 1);
     if (this.world.transactions.isInBody) throw inTransactionError('upgrade() is called');
     return timeSliced(upgrade<Tango>(this, this.world.directory, steps));
   }
@@ -352,6 +360,7 @@ export class Tango extends RuntimeTango {
    * ```
    */
   objects(): Promise<ObjectInfo[]> {
+    if (hasSurplus(arguments, 0)) return rejectSurplus('objects', arguments, 0);
     return runTimeSliced(async () => {
       this.world.openState.check();
       await this.settled();
@@ -445,6 +454,7 @@ export class Tango extends RuntimeTango {
   }
 
   override async at(position: number): Promise<TangoSnapshot> {
+    if (hasSurplus(arguments, 1)) return rejectSurplus('at', arguments, 1);
     return new TangoSnapshot(await super.at(position));
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Records the operations of one client in shared memory, so that the data survives if its thread is killed:
  *
- *   | buckets: latency, service time, backlog, each kind | calls: all, each kind | operations: all, intervals |
+ *   | buckets: latency, service, backlog, kinds | calls: all, kinds | operations: all, per interval |
  *
  * The service time of a call runs from its actual start. In a paced load, the latency runs from its scheduled
  * start. In an unpaced load (no target rate) the two are equal, and only the latency is recorded. A call

@@ -1,4 +1,4 @@
-/** Tests that keys and values keep their types on every way out of a store, and the hidden names of imports. */
+/** Tests the types of keys and values on every way out of a store, and the hidden names in an import. */
 import { deepStrictEqual } from 'node:assert';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -105,7 +105,7 @@ test('views, feeds, snapshots, tables, a reopened store and an import return the
 });
 
 for (const isTable of [false, true]) {
-  test(`a Buffer and a Uint8Array are one key of a sorted map, ${isTable ? 'in a table' : 'in the heap'}`, async () => {
+  test(`a Buffer and a Uint8Array are one key of a sorted map: isTable=${isTable}`, async () => {
     const owner = await logs.open();
     await fill(owner);
     if (isTable) await owner.forget(await owner.checkpoint());

@@ -9,13 +9,7 @@ import {
   type ObjectBinding,
   type ObjectPlayer,
 } from './base/object-binding.ts';
-import {
-  checkName,
-  checkNotHidden,
-  containerName,
-  HIDDEN_TYPES,
-  type ObjectType,
-} from './base/object-type.ts';
+import { checkName, type ObjectType } from './base/object-type.ts';
 import type { PlaybackListener } from './base/playback-listener.ts';
 import { running } from './base/running.ts';
 import { CallQueue } from './changes/call-queue.ts';
@@ -144,7 +138,7 @@ export class Views {
   ): Promise<O> {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.transactions.isInBody) throw inTransactionError('an object is opened');
-    return this.#open(type, name, options, opener);
+    return this.hosted.open(type, name, options, opener);
   }
 
   /** Brings all views up to date with every call that has completed. Resolves to their position. */
@@ -198,13 +192,7 @@ export class Views {
   drop(name: string): Promise<boolean> {
     if (this.transactions.isInBody) throw inTransactionError('an object is dropped');
     const { memory } = this.client;
-    const drop = (): boolean => {
-      // A store of an earlier version may have an application's object under a hidden name. Dropping that
-      // object is the only way to free the name.
-      const type = this.directory.find(checkName(name))?.type;
-      if (type === undefined || type === HIDDEN_TYPES.get(name)) checkNotHidden(name);
-      return this.directory.drop(name, memory.sequencer.trimMark());
-    };
+    const drop = () => this.directory.drop(checkName(name), memory.sequencer.trimMark());
     const open = [...this.hosted.byId.values()].find((object) => object.name === name);
     return this.transactions.transact(drop, { durability: commitIn(open?.options) });
   }
@@ -272,15 +260,6 @@ export class Views {
   readonly lowestHold = (): Position => this.holds.lowestOfAll(this.client.memory.threads);
 
   readonly nameOf = (object: ObjectId): string => this.directory.objectOf(object)?.name ?? '';
-
-  async #open<O>(type: ObjectType<O>, name: string, options: unknown, opener: Opener): Promise<O> {
-    const object = await this.hosted.open(type, name, options, opener);
-    const { keeper } = type;
-    const holder =
-      keeper && (await this.hosted.open(keeper, containerName(keeper), undefined, 'library'));
-    await this.sessions.endDead(holder ?? object);
-    return object;
-  }
 
   readonly bind = (
     { id, name, options }: ObjectEntry,

@@ -31,10 +31,23 @@ import {
 } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isSameLocation } from '../../runtime/objects/records/log-reference.ts';
+import {
+  hasOptions,
+  hasSurplus,
+  rejectSurplus,
+  surplusError,
+} from '../../runtime/surplus-arguments.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
+import {
+  type EntryLocation,
+  type Ledger,
+  locationsOf,
+  type SavedElement,
+  savedElementsOf,
+} from './ledger-state.ts';
 
 /** Operation codes, as stored in the log. */
 const CREATE = 0;
@@ -77,37 +90,14 @@ export interface LedgerEntriesOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-interface Ledger {
-  /**
-   * The incarnation (ReplicatedObject.writer) of the thread that may append, or undefined if the ledger is
-   * sealed.
-   */
-  readonly writer: number | undefined;
-  /** The location of each entry in the log. */
-  readonly entries: CountedTree<ApplyContext>;
-  /** `entries` may be modified in place only while this equals the view's #generation. */
-  readonly generation: number;
-}
-
 /** All empty ledgers share this tree. Its generation matches no view, so it is never modified. */
 const EMPTY = { entries: new CountedTree<ApplyContext>(), generation: -1 };
-
-/** A checkpoint element: a ledger, or the location of one of its entries. The entries follow their ledger. */
-type SavedElement =
-  | readonly [ledger: number, writer: number | undefined]
-  | readonly [ledger: number, position: number, index: number, update: number, from: number];
 
 /**
  * The result of APPEND or SEAL: the number of the ledger's last entry. Undefined if the ledger is deleted,
  * or if APPEND finds that it is sealed or has another writer.
  */
 type EntryNumber = number | undefined;
-
-/** An entry's location in the log, with the ledger and entry numbers that relocation() needs. */
-interface EntryLocation extends ApplyContext {
-  readonly ledger: number;
-  readonly entry: number;
-}
 
 /** The conflict key for the list of ledgers. The conflict key of a ledger is its number. */
 const LIST_KEY = 'ledgers';
@@ -167,6 +157,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * only with `create` and `delete`.
    */
   list(): number[] {
+    if (hasSurplus(arguments, 0)) throw surplusError('list', arguments, 0);
     this.ready(LIST_KEY);
     return Array.from(this.#snapshotLedgers(), ([ledger]) => ledger);
   }
@@ -185,11 +176,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Returns the number of the ledger's last entry, or -1 if the ledger is empty. */
   last(ledger: number): number {
+    if (hasSurplus(arguments, 1)) throw surplusError('last', arguments, 1);
     return this.#getLedger(ledger).entries.length - 1;
   }
 
   /** Returns true if the ledger is sealed. */
   isSealed(ledger: number): boolean {
+    if (hasSurplus(arguments, 1)) throw surplusError('isSealed', arguments, 1);
     return this.#getLedger(ledger).writer === undefined;
   }
 
@@ -202,6 +195,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
    *   `from`.
    */
   read(ledger: number, from = 0, to = this.last(ledger) + 1): Uint8Array[] {
+    if (hasSurplus(arguments, 3)) throw surplusError('read', arguments, 3);
     checkInteger('from', from, 0, ENTRIES_MAX);
     checkInteger('to', to, from, ENTRIES_MAX);
     // Validate the ledger even if the range is empty.
@@ -236,11 +230,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Creates a ledger with this thread as its writer, and resolves to its number. Numbers start at 0. */
   create(): Promise<number> {
+    if (hasOptions(arguments, 0)) return rejectSurplus('create', arguments, 0);
     return this.change<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
   /** Creates a ledger, blocks until that is in the log, and returns its number. See {@link create}. */
   createSync(): number {
+    if (hasOptions(arguments, 0)) throw surplusError('createSync', arguments, 0);
     return this.changeSync<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
@@ -251,12 +247,14 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * @throws `ERR_INVALID_ARGUMENT` if `bytes` is not a `Uint8Array`.
    */
   append(ledger: number, bytes: Uint8Array): Promise<number> {
+    if (hasOptions(arguments, 2)) return rejectSurplus('append', arguments, 2);
     const appended = this.change<EntryNumber>([APPEND, ledger, this.writer, bytes], [ledger]);
     return appended.then((entry) => this.#entryOrThrow(ledger, entry));
   }
 
   /** Appends an entry, blocks until it is in the log, and returns its number. See {@link append}. */
   appendSync(ledger: number, bytes: Uint8Array): number {
+    if (hasOptions(arguments, 2)) throw surplusError('appendSync', arguments, 2);
     const operation = [APPEND, ledger, this.writer, bytes] as const;
     return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>(operation, [ledger]));
   }
@@ -266,6 +264,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * the same result. Resolves to the number of the last entry, or -1 if the ledger is empty.
    */
   seal(ledger: number): Promise<number> {
+    if (hasOptions(arguments, 1)) return rejectSurplus('seal', arguments, 1);
     return this.change<EntryNumber>([SEAL, ledger], [ledger]).then((last) =>
       this.#entryOrThrow(ledger, last),
     );
@@ -273,6 +272,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Seals a ledger, blocks until that is in the log, and returns its last entry number. See {@link seal}. */
   sealSync(ledger: number): number {
+    if (hasOptions(arguments, 1)) throw surplusError('sealSync', arguments, 1);
     return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
   }
 
@@ -281,11 +281,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * concurrent call deleted it first.
    */
   delete(ledger: number): Promise<boolean> {
+    if (hasOptions(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     return this.change<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
   /** Deletes a ledger and blocks until the change is in the log. See {@link delete}. */
   deleteSync(ledger: number): boolean {
+    if (hasOptions(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
@@ -458,27 +460,6 @@ export class TangoLedgers extends SlicedObject<Operation> {
     if (operation !== undefined) return bytesOf(operation);
     const text = `the ledger has no such entry: ledger=${ledger}, entry=${entry}`;
     throw new TangoError('ERR_UNWRITTEN', text, { object: this.name, key: ledger });
-  }
-}
-
-function* savedElementsOf(ledgers: Iterable<[number, Ledger]>): Iterable<SavedElement> {
-  for (const [ledger, { writer, entries }] of ledgers) {
-    yield [ledger, writer];
-    for (const at of entries.values()) yield [ledger, at.position, at.index, at.update, at.from];
-  }
-}
-
-/**
- * Yields the location of every entry. It also yields undefined after each ledger, so that the caller can
- * pause during a long run of empty ledgers (see FrozenState.references).
- */
-function* locationsOf(ledgers: Iterable<[number, Ledger]>): Iterable<EntryLocation | undefined> {
-  for (const [ledger, { entries }] of ledgers) {
-    let entry = 0;
-    for (const { position, index, update, from } of entries.values()) {
-      yield { position, index, update, from, ledger, entry: entry++ };
-    }
-    yield undefined;
   }
 }
 

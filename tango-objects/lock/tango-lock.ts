@@ -1,4 +1,5 @@
 /** The public API of a lock (Tango, section 3). The state of all locks is in LockTable. */
+
 import { asSignal, checkInteger, checkKeys } from '../../common/arguments.ts';
 import { checkDurability, type ObjectOptions } from '../../runtime/log/durability.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
@@ -6,6 +7,7 @@ import {
   inTransactionError,
   type ObjectBinding,
 } from '../../runtime/objects/base/object-binding.ts';
+import { hasSurplus, rejectSurplus, surplusError } from '../../runtime/surplus-arguments.ts';
 import type { LockHold, LockHolder } from './lock-hold.ts';
 import { describeOperation, type LockSettings, LockTable } from './lock-table.ts';
 
@@ -128,6 +130,7 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquire(): Promise<LockHold | undefined> {
+    if (hasSurplus(arguments, 0)) return rejectSurplus('tryAcquire', arguments, 0);
     return this.#locks.tryAcquire(this.name, this.#settings);
   }
 
@@ -142,6 +145,7 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquireSync(): LockHold | undefined {
+    if (hasSurplus(arguments, 0)) throw surplusError('tryAcquireSync', arguments, 0);
     return this.#locks.tryAcquireSync(this.name, this.#settings);
   }
 }

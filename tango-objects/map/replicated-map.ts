@@ -2,6 +2,7 @@
  * The methods that all three map types offer to applications: first the reads, then the changes. The base
  * class, MapView, holds the state and applies operations to it.
  */
+
 import { types } from 'node:util';
 import { checkFunction, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -9,6 +10,12 @@ import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
+import {
+  hasOptions,
+  hasSurplus,
+  rejectSurplus,
+  surplusError,
+} from '../../runtime/surplus-arguments.ts';
 import { forReader, mutableCopyOf } from '../base/stored-value.ts';
 import { closable } from '../collections/lazy-iterator.ts';
 import { type AdapterLog, createAdapterLog } from './adapter-log.ts';
@@ -59,6 +66,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * values that are equal but not identical (`!==`), because values are decoded on demand.
    */
   get(key: K): V | undefined {
+    if (hasSurplus(arguments, 1)) throw surplusError('get', arguments, 1);
     // Fast path for the most frequent call. It makes few calls, so that V8 inlines them.
     if (this.isPlain) {
       this.ready(key);
@@ -78,6 +86,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @throws `ERR_INVALID_ARGUMENT` if `keys` is not an array or another iterable object.
    */
   getMany(keys: Iterable<K>): (V | undefined)[] {
+    if (hasSurplus(arguments, 1)) throw surplusError('getMany', arguments, 1);
     if (typeof keys !== 'object' || typeof keys?.[Symbol.iterator] !== 'function') {
       throw invalid('keys', keys, 'an array or another collection');
     }
@@ -86,6 +95,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Returns true if the key exists and its deadline has not passed, even if its value is `undefined`. */
   has(key: K): boolean {
+    if (hasSurplus(arguments, 1)) throw surplusError('has', arguments, 1);
     const normalized = this.keyOf(key);
     this.ready(normalized);
     return !this.expiry?.expireIfDue(normalized) && this.stored.has(normalized);
@@ -97,6 +107,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * `Number.MAX_SAFE_INTEGER`, which `setIfVersion` rejects.
    */
   versionOf(key: K): number | undefined {
+    if (hasSurplus(arguments, 1)) throw surplusError('versionOf', arguments, 1);
     const normalized = this.keyOf(key);
     this.ready(normalized);
     return this.expiry?.expireIfDue(normalized) ? undefined : this.stored.version(normalized);
@@ -107,6 +118,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * key is absent or has no deadline.
    */
   expiresAt(key: K): number | undefined {
+    if (hasSurplus(arguments, 1)) throw surplusError('expiresAt', arguments, 1);
     const normalized = this.keyOf(key);
     this.ready(normalized);
     const deadline = this.expiry?.expireIfDue(normalized)
@@ -137,6 +149,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * ```
    */
   find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
+    if (hasSurplus(arguments, 2)) throw surplusError('find', arguments, 2);
     // Depend on the whole map: a change names only its key, not the index values that it affects.
     this.ready();
     return this.#scanner.find(index, value);
@@ -163,6 +176,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * ```
    */
   range<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): RangeIterator<K, V> {
+    if (hasSurplus(arguments, 1)) throw surplusError('range', arguments, 1);
     const range = checkRange('range', options);
     this.ready();
     return this.#scanner.range(range);
@@ -176,6 +190,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link range}.
    */
   count<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): number {
+    if (hasSurplus(arguments, 1)) throw surplusError('count', arguments, 1);
     const range = checkRange('count', options);
     this.ready();
     return this.#scanner.count(range);
@@ -187,18 +202,24 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * keeps that state of the map in memory.
    */
   entries(): IterableIterator<[K, V]> {
+    if (hasSurplus(arguments, 0))
+      throw surplusError('entries', arguments, 0, 'use range() to select entries');
     this.ready();
     return this.#scanner.entries();
   }
 
   /** Iterates over the keys as they are at this call. See {@link entries}. */
   keys(): IterableIterator<K> {
+    if (hasSurplus(arguments, 0))
+      throw surplusError('keys', arguments, 0, 'use range() to select entries');
     this.ready();
     return closable(this.#scanner.keys());
   }
 
   /** Iterates over the values as they are at this call. See {@link entries}. */
   values(): IterableIterator<V> {
+    if (hasSurplus(arguments, 0))
+      throw surplusError('values', arguments, 0, 'use range() to select entries');
     this.ready();
     return closable(this.#scanner.values());
   }
@@ -248,12 +269,14 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Deletes a key. Resolves to true if the key existed. */
   delete(key: K): Promise<boolean> {
+    if (hasOptions(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     const normalized = this.keyOf(key);
     return this.promised(() => this.#changeIf([DELETE, normalized]));
   }
 
   /** Deletes a key and blocks until the change is in the log. Returns true if the key existed. */
   deleteSync(key: K): boolean {
+    if (hasOptions(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     return this.#changeIfSync([DELETE, this.keyOf(key)]);
   }
 
@@ -342,6 +365,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @throws `ERR_INVALID_ARGUMENT` unless `ttlMs` is a finite number above 0.
    */
   touch(key: K, ttlMs: number): Promise<boolean> {
+    if (hasOptions(arguments, 2)) return rejectSurplus('touch', arguments, 2);
     const normalized = this.keyOf(key);
     return this.promised(() =>
       this.#changeIf([TOUCH, normalized, this.#deadlineIn(checkTtl(ttlMs))]),
@@ -350,6 +374,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Gives an entry a new deadline, and blocks for the result. See {@link touch}. */
   touchSync(key: K, ttlMs: number): boolean {
+    if (hasOptions(arguments, 2)) throw surplusError('touchSync', arguments, 2);
     return this.#changeIfSync([TOUCH, this.keyOf(key), this.#deadlineIn(checkTtl(ttlMs))]);
   }
 

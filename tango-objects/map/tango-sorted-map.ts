@@ -4,8 +4,8 @@ import { invalid } from '../../common/arguments.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
-import { CONFLICT_KEY } from '../../runtime/objects/base/replicated-object.ts';
 import { DUE_OPERATIONS, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
+import { hasSurplus, surplusError } from '../../runtime/surplus-arguments.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
 import {
   canonicalKey,
@@ -46,8 +46,8 @@ import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
  * 2. Numbers, from `-Infinity` to `Infinity`, then `NaN`. `0` and `-0` are the same key.
  * 3. Bigints, so `1` and `1n` are different keys.
  * 4. Strings, by UTF-16 code unit.
- * 5. `Uint8Array` and `Buffer`, byte by byte. The same bytes are the same key, which retains the class that it
- *    had when it was added.
+ * 5. `Uint8Array` and `Buffer`, byte by byte. The same bytes are the same key, which retains the class
+ *    that it had when it was added.
  * 6. Dates, by time.
  * 7. Arrays of valid keys, by the first element that differs. A prefix sorts before a longer array.
  *
@@ -95,6 +95,7 @@ export class TangoSortedMap<
   override range<N extends string>(
     options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
   ): RangeIterator<K, V> {
+    if (hasSurplus(arguments, 1)) throw surplusError('range', arguments, 1);
     return super.range(options as IndexRangeOptions);
   }
 
@@ -107,6 +108,7 @@ export class TangoSortedMap<
   override count<N extends string>(
     options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
   ): number {
+    if (hasSurplus(arguments, 1)) throw surplusError('count', arguments, 1);
     return super.count(options as IndexRangeOptions);
   }
 
@@ -115,6 +117,7 @@ export class TangoSortedMap<
    * deadline count until they are deleted.
    */
   rank(key: K): number | undefined {
+    if (hasSurplus(arguments, 1)) throw surplusError('rank', arguments, 1);
     const normalized = normalizeKey(key);
     // Depend on the whole map: a change does not record whether its key is new, or where it sorts.
     this.ready();
@@ -146,23 +149,29 @@ export class TangoSortedMap<
 
   /** Returns the entry with the lowest key, or `undefined` if the map is empty. */
   first(): [K, V] | undefined {
+    if (hasSurplus(arguments, 0))
+      throw surplusError('first', arguments, 0, 'use range() to select entries');
     this.ready();
     return this.#firstOf(FULL_RANGE);
   }
 
   /** Returns the entry with the highest key, or `undefined` if the map is empty. */
   last(): [K, V] | undefined {
+    if (hasSurplus(arguments, 0))
+      throw surplusError('last', arguments, 0, 'use range() to select entries');
     this.ready();
     return this.#firstOf({ reverse: true });
   }
 
   /** Returns the entry with the highest key that is at most `key`, or `undefined` if there is none. */
   floor(key: K): [K, V] | undefined {
+    if (hasSurplus(arguments, 1)) throw surplusError('floor', arguments, 1);
     return this.#nearest(normalizeKey(key), true);
   }
 
   /** Returns the entry with the lowest key that is at least `key`, or `undefined` if there is none. */
   ceiling(key: K): [K, V] | undefined {
+    if (hasSurplus(arguments, 1)) throw surplusError('ceiling', arguments, 1);
     return this.#nearest(normalizeKey(key), false);
   }
 
@@ -221,8 +230,23 @@ export class TangoSortedMap<
   }
 
   /** @internal */
-  protected override [CONFLICT_KEY](key: unknown): unknown {
-    return canonicalKey(key);
+  protected override change<R>(operation: Operation<K>, keys?: Keys, term?: number): Promise<R> {
+    return super.change(operation, canonicalKeys(keys), term);
+  }
+
+  /** @internal */
+  protected override changeSync<R>(operation: Operation<K>, keys?: Keys, term?: number): R {
+    return super.changeSync(operation, canonicalKeys(keys), term);
+  }
+
+  /** @internal */
+  protected override write(operation: Operation<K>, keys?: Keys): Promise<void> {
+    return super.write(operation, canonicalKeys(keys));
+  }
+
+  /** @internal */
+  protected override writeSync(operation: Operation<K>, keys?: Keys): void {
+    super.writeSync(operation, canonicalKeys(keys));
   }
 
   /** @internal */
@@ -260,6 +284,12 @@ export class TangoSortedMap<
     scan.expireSkipped();
     return entry;
   }
+}
+
+type Keys = readonly unknown[];
+
+function canonicalKeys(keys: Keys | undefined): Keys | undefined {
+  return keys?.some(containsBytes) ? keys.map(canonicalKey) : keys;
 }
 
 /** Defined outside the class, because the bundler renames a class that refers to itself. */

@@ -117,8 +117,8 @@ export function checkName(name: unknown): string {
  */
 export function checkNotHidden(name: unknown): void {
   if (!HIDDEN_TYPES.has(name)) return;
-  const text = `the name is reserved for an internal object: name=${JSON.stringify(name)}; choose another name`;
-  throw new TangoError('ERR_INVALID_ARGUMENT', text);
+  const text = `the name is reserved for an internal object: name=${JSON.stringify(name)}`;
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; choose another name`);
 }
 
 /** Throws ERR_INVALID_ARGUMENT if the name is invalid, or is reserved for internal objects. */

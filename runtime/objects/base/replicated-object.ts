@@ -41,17 +41,10 @@ import {
   SpeculativeContext,
   type Undo,
 } from './undo-scopes.ts';
-import {
-  applyFailedError,
-  rejectsChanges,
-  restoreFailedError,
-  rollbackFailedError,
-} from './view-failures.ts';
+import * as failures from './view-failures.ts';
 
 /** @internal See ObjectPlayer.mayLackEffect. A symbol cannot collide with the members of a subclass. */
 export const MAY_LACK_EFFECT = Symbol();
-/** @internal The method that converts a change's only key, if equal keys can have different encodings. */
-export const CONFLICT_KEY = Symbol();
 
 export abstract class ReplicatedObject<Operation = unknown> {
   /** The name that identifies the object in all threads. {@link Tango.rename} changes it. */
@@ -157,9 +150,6 @@ export abstract class ReplicatedObject<Operation = unknown> {
   protected hasEffect?(operation: Operation): boolean;
 
   protected [MAY_LACK_EFFECT]?(operation: Operation): boolean;
-
-  /** @internal */
-  protected [CONFLICT_KEY]?(key: unknown): unknown;
 
   /**
    * Returns the whole state as an encodable value, from which {@link restore} can rebuild it. The value is
@@ -378,12 +368,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   #updateOf(operation: Operation, keys: readonly unknown[]): Update {
     const failure = this.#failure;
-    if (failure !== undefined && rejectsChanges(failure)) throw failure;
+    if (failure !== undefined && failures.rejectsChanges(failure)) throw failure;
     this.check(operation);
-    const own =
-      keys.length === 1
-        ? [encodeKey(this[CONFLICT_KEY]?.(keys[0]) ?? keys[0])]
-        : keys.map(encodeKey);
+    const own = keys.length === 1 ? [encodeKey(keys[0])] : keys.map(encodeKey);
     return updateOf(this.#binding.id, own, operation, this.#framesOf, this.ownsOperations);
   }
 
@@ -424,7 +411,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       return result;
     } catch (cause) {
       if (isSpeculative) throw cause;
-      this.#failure = applyFailedError(this.name, at.position, cause);
+      this.#failure = failures.applyFailedError(this.name, at.position, cause);
       return undefined;
     } finally {
       this.#isApplying = false;
@@ -449,7 +436,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       try {
         undo();
       } catch (cause) {
-        this.#failure = rollbackFailedError(this.name, cause);
+        this.#failure = failures.rollbackFailedError(this.name, cause);
       }
     };
     return undo.keep === undefined ? guarded : nestable(guarded, undo.keep);
@@ -552,7 +539,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       // Every view that starts after this checkpoint has the same history, including its version updates.
       this.#version.dependsOnOlderState = false;
     } catch (cause) {
-      this.#failure = restoreFailedError(this.name, cause);
+      this.#failure = failures.restoreFailedError(this.name, cause);
     }
   }
 }

@@ -104,9 +104,9 @@ export class Snapshot implements ObjectsAt {
   }
 
   /**
-   * Opens an object as it was at this position. An object that did not exist yet is empty. Calls with the same
-   * class and options share a view, and a call without options gets the first view of the class. Rejects with
-   * ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED or ERR_CLOSED.
+   * Opens an object as it was at this position. An object that did not exist yet is empty. Calls with
+   * the same class and options share a view, and a call without options gets the first view of the class.
+   * Rejects with ERR_TYPE_MISMATCH, ERR_INVALID_ARGUMENT, ERR_TRIMMED or ERR_CLOSED.
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
     return runTimeSliced(async () => {

@@ -13,6 +13,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { checkStoredFields } from '../../../common/unknown-format.ts';
 import { FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import type { ObjectBinding } from '../base/object-binding.ts';
+import { checkNotHidden, HIDDEN_TYPES } from '../base/object-type.ts';
 import type { ApplyContext } from '../base/player.ts';
 import { ReplicatedObject } from '../base/replicated-object.ts';
 import {
@@ -171,6 +172,9 @@ export class Directory extends ReplicatedObject<Operation> {
    */
   drop(name: string, trimmed: Position): boolean {
     const entry = this.find(name);
+    // A store of an earlier version may have an application's object under a hidden name. Dropping that
+    // object is the only way to free the name.
+    if (entry === undefined || entry.type === HIDDEN_TYPES.get(name)) checkNotHidden(name);
     if (entry === undefined) return false;
     this.writeSync({ drop: name, trimmed }, [name]);
     // An empty update of the whole object causes the conflict with transactions that have read it.

@@ -16,6 +16,7 @@ import {
   containerName,
   type NewObject,
   newObject,
+  type ObjectContainer,
   type ObjectType,
   sameOptions,
   storesReferences,
@@ -145,14 +146,12 @@ export class HostedObjects {
     checkObject(type, name);
     if (opener !== 'library') checkNotHidden(name);
     const { keeper } = type;
-    if (keeper === undefined) return this.#openSerialized(type, name, options, opener);
-    const container = await this.#openSerialized(
-      keeper,
-      containerName(keeper),
-      undefined,
-      'library',
-    );
-    return container.part(type as ObjectType<O & object>, name);
+    const object = await (keeper === undefined
+      ? this.#openSerialized(type, name, options, opener)
+      : this.#openSerialized(keeper, containerName(keeper), undefined, 'library'));
+    await this.#context.sessions.endDead(object);
+    if (keeper === undefined) return object as O;
+    return (object as ObjectContainer).part(type as ObjectType<O & object>, name);
   }
 
   async #openSerialized<O>(
