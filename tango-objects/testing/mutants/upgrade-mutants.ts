@@ -18,6 +18,12 @@ export const UPGRADE_MUTANTS: readonly Mutant[] = [
     seenBy: [RENAME, 'while it is being opened'],
   },
   {
+    what: "a step's view that has been replaced still accepts calls",
+    file: 'runtime/objects/hosting/hosted-objects',
+    edits: [['player.fail(replacedError(hosted.name));', '']],
+    seenBy: ['tango-objects/upgrades/old-steps', 'until it is replaced'],
+  },
+  {
     what: 'a runner that has lost the lock records its step',
     file: UPGRADE,
     edits: [['!hold.isHeld', 'false']],
