@@ -18,7 +18,7 @@ import {
   rejectAppendsAndCheckFlushed,
   waitForWriteLock,
 } from '../log/closing.ts';
-import { untilDurable } from '../log/durable-results.ts';
+import { checkCanBecomeDurable, untilDurable } from '../log/durable-results.ts';
 import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
@@ -190,8 +190,10 @@ export class DiskBackendClient extends MemoryBackendClient {
     this.#recovered = recovered;
   }
 
-  override flush(client: LogClient): Procedure<void> {
-    return untilDurable(client, client.tail(), false);
+  override *flush(client: LogClient): Procedure<void> {
+    yield* untilDurable(client, client.tail(), false);
+    // The durable mark of a replaced store describes a file that is gone.
+    checkCanBecomeDurable(client);
   }
 
   override stats(): BackendStats {

@@ -90,6 +90,7 @@ export class CallerStep implements InlineSync {
     usage.setDiskFree(usage.diskFree() - bytes);
     step.announce();
     step.handOver();
+    step.markDurable();
   }
 
   /** Returns a JournalStep whose writer is positioned in the journal's current segment. */

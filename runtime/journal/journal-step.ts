@@ -10,6 +10,7 @@ import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { FileCheck } from './disk-folder.ts';
 import { nextWindow } from './grant-windows.ts';
+import { HeaderMarks } from './header-marks.ts';
 import { isFailedSync, isFull } from './journal-folder.ts';
 import { type JournalWriter, StoreReplaced } from './journal-writer.ts';
 import type { LogBatches } from './log-batches.ts';
@@ -17,6 +18,8 @@ import { shrinkStep } from './shrinking.ts';
 
 /** How long the file system's free space is cached, unless the file's size changes. */
 const GROWTH_CACHE_MS = 100;
+/** The minimum interval between two writes of the file's durable mark. Each adds a block to the next sync. */
+const MARK_MS = 50;
 
 export class JournalStep {
   readonly writer: JournalWriter;
@@ -29,6 +32,9 @@ export class JournalStep {
   #growth = { bytes: 0, atMs: 0, size: -1 };
   /** The earliest time at which ensureReserve() retries after finding the disk full. */
   #reserveRetryMs = 0;
+  readonly #marks: HeaderMarks;
+  /** The last batch and the time when markDurable() last wrote the mark. */
+  #marked = { number: 0, ms: Number.NEGATIVE_INFINITY };
 
   constructor(
     client: LogClient,
@@ -40,6 +46,7 @@ export class JournalStep {
     this.writer = writer;
     this.batches = batches;
     this.#isCurrentFile = isCurrentFile;
+    this.#marks = new HeaderMarks(writer.file, client.memory.sharedFile.id);
   }
 
   /** Loads the file's end as the previous lock holder left it. Call it AFTER taking the write lock. */
@@ -93,6 +100,21 @@ export class JournalStep {
     journalStats[JournalStat.LAST_MS] = ms;
     journalStats[JournalStat.SLOWEST_MS] = Math.max(journalStats[JournalStat.SLOWEST_MS], ms);
     journalStats[JournalStat.FILE_BYTES] = this.writer.bytes;
+  }
+
+  /**
+   * Records in the file's header that the last batch is durable, so that its loss counts as damage. Does
+   * nothing if it has done so recently, unless `isFinal` is set. Throws like write().
+   */
+  markDurable(isFinal = false): void {
+    const { writer } = this;
+    const [{ number }, ms] = [writer.end, this.#client.context.now()];
+    if (number === this.#marked.number || (!isFinal && ms < this.#marked.ms + MARK_MS)) return;
+    this.#client.outsideFlight(() => {
+      if (!this.#marks.load().isIntact() || !writer.isLastBatchInFile()) throw new StoreReplaced();
+      this.#marks.raiseDurable(writer.file, number);
+    });
+    this.#marked = { number, ms };
   }
 
   /** Runs one step of shrinking the file and returns true if it was the last. Throws like write(). */

@@ -19,7 +19,6 @@ import { fillPosition } from '../log/chain.ts';
 import { Deferred } from '../log/deferred.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { FileCheck } from './disk-folder.ts';
-import { HeaderMarks } from './header-marks.ts';
 import { isFailedSync, isFull, type JournalFolder } from './journal-folder.ts';
 import { JournalReader } from './journal-reader.ts';
 import { JournalStep } from './journal-step.ts';
@@ -40,8 +39,6 @@ const HOLE_POLL_MS = 0.02;
 const POLL_MS = 1;
 /** The poll interval while callers write the file. Their batches also include other threads' entries. */
 const CALLERS_POLL_MS = 10;
-/** The minimum interval between two writes of the file's durable mark. Each adds a block to the next sync. */
-const MARK_MS = 50;
 /** The pause before a write is retried on a full disk. */
 const FULL_PAUSE_MS = 100;
 /**
@@ -80,9 +77,6 @@ export class Journal implements Actor {
   /** DISK_FAILED, STORE_REPLACED or JOURNAL_ENDED once the journal has stopped writing, and 0 until then. */
   #failure = 0;
   #store: StoreFile | undefined;
-  #marks: HeaderMarks | undefined;
-  /** The last batch and the time when the file's durable mark was last written. */
-  #marked = { number: 0, ms: Number.NEGATIVE_INFINITY };
   /** Undefined if the file must be read before the next write. */
   #steps: JournalStep | undefined;
   /** The durable mark after the last step. */
@@ -173,7 +167,7 @@ export class Journal implements Actor {
     } catch {
       // Shrinking is optional. The file already holds the whole log.
     }
-    this.#markDurable(writer);
+    steps.markDurable(true);
     this.#client.outsideFlight(() => writer.file.sync());
   }
 
@@ -255,7 +249,7 @@ export class Journal implements Actor {
     sequencer.setRejectReason(0);
     this.#answer(SlotOutcome.OK);
     if (hasWritten) steps.ensureReserve();
-    if (this.#client.context.now() >= this.#marked.ms + MARK_MS) this.#markDurable(steps.writer);
+    steps.markDurable();
     const shrinks = this.#shrinking.isDue(steps.writer.segments, this.#client.context.now());
     if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;
@@ -267,17 +261,6 @@ export class Journal implements Actor {
       writeLock.transfer(WriteLockState.JOURNAL, WriteLockState.FREE);
     }
     return hasWritten || shrinks;
-  }
-
-  /** Records in the file's header that the last batch is durable, so that its loss counts as damage. */
-  #markDurable(writer: JournalWriter): void {
-    const { number } = writer.end;
-    if (number === this.#marked.number) return;
-    this.#client.outsideFlight(() => {
-      if (!this.#marks?.load().isIntact() || !writer.isLastBatchInFile()) throw new StoreReplaced();
-      this.#marks.raiseDurable(writer.file, number);
-    });
-    this.#marked = { number, ms: this.#client.context.now() };
   }
 
   /** Runs one step of shrinking. Returns false if the disk was too full; the file must then be read again. */
@@ -321,7 +304,6 @@ export class Journal implements Actor {
     const store = (this.#store ??= openStore(this.#folder));
     if (store === undefined || !this.#isCurrentFile(store.file)) throw new StoreReplaced();
     const { file, shape } = store;
-    this.#marks ??= new HeaderMarks(file, shape.id);
     const { end, window, mayHaveTrims } = new JournalReader(file, STORE_NAME, shape).read();
     if (mayHaveTrims) client.memory.sharedFile.recordTrims(end.number, end.mark);
     if (end.mark < client.memory.sequencer.durableMark()) throw new StoreReplaced();

@@ -76,7 +76,10 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
       isCurrentFile,
       now: () => client.context.now(),
     });
-    this.#follower = new StoreFollower(client, cursor, () => this.writer.health.sync());
+    this.#follower = new StoreFollower(client, cursor, () => {
+      // Reads continue after a failed sync, although the trims that they apply may be lost.
+      if (!memory.storeProgress?.hasSyncFailed()) this.writer.health.sync();
+    });
     this.#turns = new WriteTurns(client, access, this);
     this.#watcher = new StoreWatcher(access, memory.views, () => this.trySync());
     this.#queue = new AppendQueue(client, this.#turns, (entry) => this.#append(entry, undefined));
@@ -177,6 +180,8 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
     } catch (error) {
       throw this.failure(error, 'the trim may be lost');
     }
+    if (this.#client.memory.storeProgress?.hasSyncFailed())
+      throw diskError(DISK_FAILED, 'the trim may be lost');
     this.#client.counters.add(Counter.TRIMS);
   }
 

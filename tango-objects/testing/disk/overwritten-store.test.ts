@@ -94,6 +94,7 @@ for (const processes of [false, true]) {
         assert.is(await within(DEADLINE_MS, 'an answer', outcome), 'ERR_DISK_FAILED');
         assert.is(map.size, CHANGES, 'reads still work');
       }
+      assert.is(await codeOf(() => tango.flush()), 'ERR_DISK_FAILED');
       await tango.backup(join(folder, 'rescued'));
       await closeAll();
       assert.is(await sizeOf(await openStore(false, 'rescued')), CHANGES);
