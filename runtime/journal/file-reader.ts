@@ -258,7 +258,8 @@ export class FileReader implements EntryFile {
       // Advance even if some batches are damaged, so that earlier entries stay readable.
       this.#trimsBatch = last;
     }
-    return this.#trimmed.has(position);
+    // Trims below the trim mark are forgotten, and the mark may have passed the position during this read.
+    return this.#trimmed.has(position) || position < this.#memory.sequencer.trimMark();
   }
 
   /** Collects the trim records of the batches up to number `last`. Returns false if a batch was missing. */
