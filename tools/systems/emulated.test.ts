@@ -24,6 +24,7 @@ for (const [what, test] of Object.entries(testsOn(macOS)))
   if (ON_MACOS.test(what)) define(`macOS: ${what}`, test);
 
 define('Windows: lets processes open and close a store at once', scenario(windows, 'opens'));
+define('macOS: lets processes open and close a store at once', scenario(macOS, 'opens'));
 define('macOS: attaches after the temporary folder was cleaned', scenario(macOS, 'cleaning'));
 
 define('Windows: stops an export when its console is closed', async () => {

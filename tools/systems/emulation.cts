@@ -3,8 +3,8 @@
  * in EMULATED_PLATFORM (see emulatedSystem() in systems.ts). It also loads itself into every worker,
  * including the log's threads, which ignore preloaded files.
  *
- * On both systems `process.platform` has the system's name, and there is no `/proc`. On macOS, only whole
- * files can be locked. windows-rules.cts has the rules of Windows.
+ * On both systems `process.platform` has the system's name, and there is no `/proc`. The other rules are in
+ * windows-rules.cts and macos-rules.cts. They keep what processes share in the folder EMULATED_STATE.
  */
 const fs = require('node:fs') as typeof import('node:fs');
 const threads = require('node:worker_threads') as typeof import('node:worker_threads');
@@ -14,13 +14,13 @@ const { before, systemError } =
 
 type SystemLocks = import('../../runtime/journal/lock-addon.ts').SystemLocks;
 
-/** The emulation is set up once per process tree, but a thread may get an environment of its own. */
-const { EMULATED_PLATFORM: platform = '', EMULATED_PROCESSES } = process.env;
+const { EMULATED_PLATFORM: platform = '', EMULATED_STATE } = process.env;
 
 // Node's modules read the platform when they are loaded, so load them BEFORE it changes.
 for (const name of ['child_process', 'net', 'os', 'tty', 'url']) require(`node:${name}`);
-const restrictLocks: (locks: SystemLocks) => SystemLocks =
-  platform === 'win32' ? require('./windows-rules.cjs').restrictLocks : wholeFileLocks;
+const { restrictLocks } = (
+  platform === 'win32' ? require('./windows-rules.cjs') : require('./macos-rules.cjs')
+) as { restrictLocks(locks: SystemLocks): Partial<SystemLocks> };
 hideProc();
 loadLinuxAddons();
 emulateInWorkers();
@@ -50,29 +50,14 @@ function loadLinuxAddons(): void {
     const linuxPath = path.replace(`${platform}-`, 'linux-');
     dlopen(module, fs.existsSync(linuxPath) ? linuxPath : path);
     const loaded = module as { exports: SystemLocks };
-    if ('tryLock' in loaded.exports) loaded.exports = restrictLocks(loaded.exports);
-  };
-}
-
-/** On macOS the addon calls flock(), which has no ranges. */
-function wholeFileLocks(locks: SystemLocks): SystemLocks {
-  const check = (offset: number, length: number): void => {
-    if (offset !== 0 || length !== 0) throw systemError('EINVAL', 'flock');
-  };
-  return {
-    tryLock(descriptor, offset, length, isExclusive) {
-      check(offset, length);
-      locks.tryLock(descriptor, offset, length, isExclusive);
-    },
-    unlock(descriptor, offset, length) {
-      check(offset, length);
-      locks.unlock(descriptor, offset, length);
-    },
+    if (!('tryLock' in loaded.exports)) return;
+    const restricted = Object.getOwnPropertyDescriptors(restrictLocks(loaded.exports));
+    loaded.exports = Object.create(loaded.exports, restricted);
   };
 }
 
 function emulateInWorkers(): void {
-  const own = { EMULATED_PLATFORM: platform, EMULATED_PROCESSES };
+  const own = { EMULATED_PLATFORM: platform, EMULATED_STATE };
   class Worker extends threads.Worker {
     constructor(entry: string | URL, options: import('node:worker_threads').WorkerOptions = {}) {
       const { env = process.env, execArgv = process.execArgv } = options;

@@ -1,4 +1,4 @@
-/** Checks that the emulation rejects what the emulated system rejects. Linux allows all of it. */
+/** Checks that the emulation rejects what the emulated system rejects. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { emulatedSystem, Project } from './systems.ts';
@@ -53,7 +53,9 @@ define('enforces the rules of Windows', () =>
 define('enforces the rules of macOS', () =>
   check('darwin', [
     ["loadLocks().tryLock(fs.openSync('a', 'w'), 1, 1, true)", 'EINVAL'],
-    ["loadLocks().tryLock(fs.openSync('a', 'w'), 0, 0, true)", 'ok'],
+    ["loadLocks().tryLock((globalThis.fd = fs.openSync('.')), 0, 0, true)", 'ok'],
+    ["loadLocks().tryLock(fs.openSync('.'), 0, 0, false)", 'EAGAIN'],
+    ["fs.closeSync(fd); loadLocks().tryLock(fs.openSync('.'), 0, 0, true)", 'ok'],
     ["fs.readlinkSync('/proc/self/ns/pid')", 'ENOENT'],
   ]),
 );

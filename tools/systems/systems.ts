@@ -31,12 +31,12 @@ export type System = (scratch: string) => {
 export function emulatedSystem(platform: 'win32' | 'darwin'): System {
   const preload = fileURLToPath(new URL('./emulation.cjs', import.meta.url));
   return (scratch) => {
-    const [processes, temporary] = ['processes', 'tmp'].map((name) => join(scratch, name));
-    for (const folder of [processes, temporary]) mkdirSync(folder);
+    const [state, temporary] = ['state', 'tmp'].map((name) => join(scratch, name));
+    for (const folder of [state, temporary]) mkdirSync(folder);
     const env = {
       NODE_OPTIONS: `--require=${JSON.stringify(preload)}`,
       EMULATED_PLATFORM: platform,
-      EMULATED_PROCESSES: processes,
+      EMULATED_STATE: state,
       TMPDIR: temporary,
     };
     return { command: [process.execPath], env };

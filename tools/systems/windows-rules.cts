@@ -3,7 +3,7 @@
  * `src/win/`. Where versions of Node differ, the strictest rule applies. emulation.cts loads this file.
  *
  * The rules have no state of their own: they read the open files and their locks from `/proc`. Each emulated
- * process registers in the folder EMULATED_PROCESSES, so that the rules also hold between processes.
+ * process registers in the folder EMULATED_STATE, so that the rules also hold between processes.
  */
 const fs = require('node:fs') as typeof import('node:fs');
 const net = require('node:net') as typeof import('node:net');
@@ -17,7 +17,7 @@ type FileHandle = import('node:fs/promises').FileHandle;
 
 /** The functions of Linux, from before any interception. */
 const linux = { ...fs };
-const PROCESSES = process.env.EMULATED_PROCESSES ?? '';
+const PROCESSES = process.env.EMULATED_STATE ?? '';
 const PIPE_PREFIX = '\\\\.\\pipe\\';
 /** No test has a file of this size, so a lock from this offset on covers no data. */
 const DATA_BYTES_MAX = 2 ** 36;
@@ -145,7 +145,7 @@ function emulatePipes(): void {
  * Locks are mandatory: a lock on a file's data would make other descriptors fail to read or write it, so the
  * emulation rejects such a lock. A descriptor cannot convert its lock, or release a lock that it lacks.
  */
-function restrictLocks(locks: SystemLocks): SystemLocks {
+function restrictLocks(locks: SystemLocks): Partial<SystemLocks> {
   const holds = (descriptor: number, offset: number): boolean =>
     [...infoOf(descriptor).matchAll(/^lock:.* (\d+) (\d+|EOF)$/gm)].some(
       ([, first, last]) => Number(first) <= offset && (last === 'EOF' || offset <= Number(last)),
