@@ -1,5 +1,6 @@
 /** `tangolog backup`: copies a store, whether it is open or not, into a new store. */
 import { resolve } from 'node:path';
+import type { JournalFile } from '../../runtime/journal/journal-folder.ts';
 import type { JournalContents } from '../../runtime/journal/journal-reader.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import {
@@ -22,6 +23,20 @@ export async function backUpStore(
   report?: ReportProgress,
 ): Promise<JournalContents> {
   using store = new ReadOnlyStore(directory, { onRead: reportReads(report) });
+  const { source } = await writeNewStore(to, async (file) => store.copyTo(file));
+  // In an open store, an incomplete last batch is a write in progress.
+  return (await store.mayHaveChanged()) ? { ...source, cutBytes: 0 } : source;
+}
+
+/**
+ * Calls `write` with an empty file, and then installs that file as the store of the directory `to`. If it
+ * fails, it leaves no store there. Rejects with ERR_INVALID_ARGUMENT if `to` already contains a store,
+ * ERR_LOCKED if `to` is in use, or ERR_DISK_FULL.
+ */
+export async function writeNewStore<T>(
+  to: string,
+  write: (file: JournalFile) => Promise<T>,
+): Promise<T> {
   // Check BEFORE locking, which writes to the directory: the arguments may be swapped or equal.
   checkHasNoStore(resolve(to));
   const { path, lock, folder } = await acquireDirectory(to, 'backup');
@@ -29,11 +44,10 @@ export async function backUpStore(
     checkHasNoStore(path);
     const file = folder.create(NEW_NAME);
     try {
-      const { source } = store.copyTo(file);
+      const result = await write(file);
       file.sync();
       installStore(folder);
-      // In an open store, an incomplete last batch is a write in progress.
-      return (await store.mayHaveChanged()) ? { ...source, cutBytes: 0 } : source;
+      return result;
     } finally {
       file.close();
       removeTemporaryStore(folder);

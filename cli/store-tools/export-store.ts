@@ -1,6 +1,6 @@
 /** Exports the objects of a store, except its locks, as JSON lines (docs/reference/format.md#exports). */
 import { TangoError } from '../../common/tango-error.ts';
-import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
+import { type ReadOnlyStore, writeTemporaryCopy } from '../../runtime/journal/read-only-store.ts';
 import { limitOf } from '../../runtime/journal/store-shape.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { SharedLog } from '../../runtime/shared-log.ts';
@@ -8,7 +8,7 @@ import { exportLines } from '../../tango-objects/export/export-lines.ts';
 import { isHidden, isLockTable } from '../../tango-objects/monitoring/object-info.ts';
 import { count } from '../text/counts.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
-import { withReadOnlyStore } from './read-only-log.ts';
+import { isDamage, type UseStore, withReadOnlyStore, withStoreFile } from './read-only-log.ts';
 
 /** The number of characters to buffer for each write. */
 const CHUNK_LENGTH = 64 * 1024;
@@ -21,47 +21,100 @@ export interface Exported {
   readonly otherEntries: number;
   /** Set if older entries are corrupt. `otherEntries` then counts only the entries before the damage. */
   readonly historyDamage?: TangoError;
+  /** Set if the objects had to be rebuilt, because `error` prevents opening the store. */
+  readonly damage?: {
+    readonly error: TangoError;
+    readonly details: readonly string[];
+    /** One message for each object that may have lost changes. */
+    readonly doubts: readonly string[];
+  };
 }
 
-/** Exports the store, calling `write` with complete lines. See withReadOnlyStore for the errors. */
-export function exportStore(
+type Write = (text: string) => Promise<void>;
+
+/**
+ * Exports the store, calling `write` with complete lines. If the store is too damaged to open, the objects
+ * are rebuilt as by `tangolog recover`, and exported unless data is known to be missing. See
+ * withReadOnlyStore for the errors.
+ */
+export async function exportStore(
   directory: string,
-  write: (text: string) => Promise<void>,
+  write: Write,
   report?: ReportProgress,
 ): Promise<Exported> {
   let hasWritten = false;
-  return withReadOnlyStore(
-    directory,
-    async (snapshot, tango, store) => {
-      const { shape } = store;
-      const objects = snapshot.named().filter((object) => !isLockTable(object));
-      const missing: string[] = [];
-      const onSkipped = ({ name, type }: NamedObject, { message }: Error): void => {
-        missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
-      };
-      const sizes = { ...shape, logBytes: limitOf(shape) };
-      const lines = exportLines({ source: snapshot, objects, sizes, onSkipped });
-      let written = 0;
-      let chunk = '';
-      for await (const line of lines) {
-        // Flush BEFORE concatenating: two lines together may exceed the maximum string length.
-        if (chunk.length + line.length > CHUNK_LENGTH) {
-          hasWritten = true;
-          await write(chunk);
-          chunk = '';
-          report?.(() => `exported ${count(written, 'line')}`);
-        }
-        written++;
-        chunk += line;
+  const noticingWrite: Write = (text) => {
+    hasWritten = true;
+    return write(text);
+  };
+  try {
+    const options = { report, mayRepeat: () => !hasWritten };
+    return await withReadOnlyStore(directory, exportTo(noticingWrite, report), options);
+  } catch (error) {
+    if (!isDamage(error) || hasWritten) throw error;
+    return await exportDamaged(directory, error, write, report);
+  }
+}
+
+/** Throws `error` if the objects are known to have lost data. */
+async function exportDamaged(
+  directory: string,
+  error: TangoError,
+  write: Write,
+  report?: ReportProgress,
+): Promise<Exported> {
+  const { salvageStore } = await import('./recover/recover-store.ts');
+  const { describeDamage, describeObjects } = await import('./recover/recovery-report.ts');
+  const { file, salvaged } = writeTemporaryCopy('a damaged store', (file) => {
+    try {
+      // Correct no bits: unlike a recovery, an export has no report in which to state the risk of that.
+      const options = { correctsBits: false, copiesHistory: false };
+      return { file, salvaged: salvageStore(directory, file, options, report) };
+    } catch (cause) {
+      throw cause instanceof TangoError && cause.code === 'ERR_CORRUPT' ? error : cause;
+    }
+  });
+  try {
+    const found = { ...salvaged, objects: salvaged.objects ?? [] };
+    const statuses = [found.names, ...found.objects.map(({ status }) => status)];
+    if (found.endLost || statuses.includes('damaged')) throw error;
+    const doubts = describeObjects(found);
+    const use = exportTo(write, report, doubts.length === 0);
+    const exported = await withStoreFile(file, { report }, use);
+    return { ...exported, damage: { error, details: describeDamage(found), doubts } };
+  } finally {
+    file.close();
+  }
+}
+
+/** @param hasEndMarker Whether to write the last line, which shows that an export is complete. */
+function exportTo(write: Write, report?: ReportProgress, hasEndMarker = true): UseStore<Exported> {
+  return async (snapshot, tango, store) => {
+    const { shape } = store;
+    const objects = snapshot.named().filter((object) => !isLockTable(object));
+    const missing: string[] = [];
+    const onSkipped = ({ name, type }: NamedObject, { message }: Error): void => {
+      missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
+    };
+    const sizes = { ...shape, logBytes: limitOf(shape) };
+    let written = 0;
+    let chunk = '';
+    let last = '';
+    for await (const line of exportLines({ source: snapshot, objects, sizes, onSkipped })) {
+      // Flush BEFORE concatenating: two lines together may exceed the maximum string length.
+      if (chunk.length + line.length > CHUNK_LENGTH) {
+        await write(chunk);
+        chunk = '';
+        report?.(() => `exported ${count(written, 'line')}`);
       }
-      const others = await countOtherEntries(tango.log, store);
-      hasWritten = true;
-      await write(chunk);
-      const listed = objects.filter((object) => !isHidden(object));
-      return { objects: listed.length - missing.length, missing, ...others };
-    },
-    { report, mayRepeat: () => !hasWritten },
-  );
+      written++;
+      chunk += last = line;
+    }
+    const others = await countOtherEntries(tango.log, store);
+    await write(hasEndMarker ? chunk : chunk.slice(0, -last.length));
+    const listed = objects.filter((object) => !isHidden(object));
+    return { objects: listed.length - missing.length, missing, ...others };
+  };
 }
 
 /**

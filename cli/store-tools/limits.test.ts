@@ -94,7 +94,7 @@ limits('damage in old history fails verify, but not inspect or export', async ()
   assert.equal([exported.missing, exported.historyDamage?.code], [[], 'ERR_CORRUPT']);
   const error = await verifyStore(directory).catch((error) => error);
   assert.is(error.code, 'ERR_CORRUPT');
-  const offset = Number(/file=log, offset=(\d+)$/.exec(error.message)?.[1]);
+  const offset = Number(/file=log, offset=(\d+); /.exec(error.message)?.[1]);
   assert.ok(offset > bytes.indexOf('value 30 ') && offset <= damagedAt, error.message);
 });
 

@@ -3,7 +3,9 @@
 import { TangoError } from '../../common/tango-error.ts';
 import { ReadOnlyBackend } from '../../runtime/backends/read-only-backend.ts';
 import { shortBytes } from '../../runtime/dashboard/format.ts';
+import type { JournalFile } from '../../runtime/journal/journal-folder.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
+import { RECOVER_REMEDY } from '../../runtime/journal/store-damage.ts';
 import { Snapshot } from '../../runtime/objects/history/history.ts';
 import { openWith } from '../../runtime/open.ts';
 import { Tango } from '../../runtime/tango.ts';
@@ -18,7 +20,7 @@ export interface ReadOnlyOptions {
   readonly mayRepeat?: () => boolean;
 }
 
-type UseStore<T> = (snapshot: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>;
+export type UseStore<T> = (snapshot: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>;
 
 /**
  * Calls `use` with a snapshot of the store's latest state. A closed store is read in place, and an open
@@ -54,6 +56,21 @@ export async function withReadOnlyStore<T>(
   using copied = new ReadOnlyStore(directory, options);
   copied.switchToCopy();
   return await readStore(copied, use);
+}
+
+/** Like withReadOnlyStore(), for a store in a file that only this process has. It leaves the file open. */
+export async function withStoreFile<T>(
+  file: JournalFile,
+  { report, verifiesAll = false }: ReadOnlyOptions,
+  use: UseStore<T>,
+): Promise<T> {
+  using store = new ReadOnlyStore('.', { verifiesAll, onRead: reportReads(report) }, file);
+  return await readStore(store, use);
+}
+
+/** Returns true if the error reports that a part of a store's file is damaged or unreadable. */
+export function isDamage(error: unknown): error is TangoError {
+  return error instanceof TangoError && error.message.includes(RECOVER_REMEDY);
 }
 
 /** Returns a function for the option `onRead` of ReadOnlyStore. */

@@ -227,7 +227,9 @@ commands('verify reports the location of damage, and changes nothing', async () 
   const { code, err } = await run('verify', damaged);
   assert.is(code, 1);
   const [, offset] =
-    /^ERR_CORRUPT: the store is damaged: file=log, offset=(\d+)\n$/.exec(err) ?? [];
+    /^ERR_CORRUPT: the store is damaged: file=log, offset=(\d+); .*`tangolog recover .*\n$/.exec(
+      err,
+    ) ?? [];
   // The reported offset is the start of the damaged batch.
   assert.ok(at - Number(offset) > 0 && at - Number(offset) < 400, err);
   assert.equal(stateOf(damaged), before);

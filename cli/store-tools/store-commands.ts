@@ -7,6 +7,7 @@ import { interruptible, SIGNALS } from '../interrupts.ts';
 import { count } from '../text/counts.ts';
 import { type ReportProgress, withProgress } from '../text/delayed-progress.ts';
 import { bytesOption, UsageError } from '../text/option-values.ts';
+import type { Exported } from './export-store.ts';
 
 const DIRECTORY_HELP = 'directory of a store, as given to open({ directory })';
 const OPENING = 'opening the store';
@@ -20,6 +21,9 @@ history by itself. Piped input is evaluated line by line, up to the first error:
 
   echo "(await tango.map('users')).size" | tangolog shell data
 `;
+const RECOVER_HELP = `
+The damaged store is never modified. The new store appears once it is verified.
+Exit: 0 nothing is missing, 1 data is or may be missing, or failure, 2 usage error.`;
 const EXIT_HELP = 'Exit: 0 success, 1 failure, 2 usage error.';
 
 /** The remedies that a command appends to its error messages. */
@@ -35,6 +39,7 @@ export function storeCommands(onExit: (code: number) => void): Command[] {
     inspectCommand(),
     verifyCommand(),
     backupCommand(),
+    recoverCommand(onExit),
     exportCommand(onExit),
     importCommand(),
     shellCommand(onExit),
@@ -96,6 +101,35 @@ function backupCommand(): Command {
     );
 }
 
+function recoverCommand(onExit: (code: number) => void): Command {
+  return new Command('recover')
+    .summary('rescue the data of a damaged store')
+    .description(
+      'writes all that can be read of a damaged store to a new store, and reports what is missing',
+    )
+    .argument('<dir>', DIRECTORY_HELP, directoryOf)
+    .argument(
+      '<to>',
+      'directory for the new store, created if necessary; must not contain a store',
+      directoryOf,
+    )
+    .option('--json', 'print the report as JSON')
+    .addHelpText('after', RECOVER_HELP)
+    .action((directory: string, to: string, { json }: { json?: boolean }) =>
+      withErrorCode(async () => {
+        const { recoverStore } = await import('./recover/recover-store.ts');
+        const { describeRecovery, recoveryAsJson } = await import('./recover/recovery-report.ts');
+        const report = await withProgress(OPENING, (progress) =>
+          recoverStore(directory, to, progress),
+        );
+        print(json ? recoveryAsJson(report) : describeRecovery(report, to));
+        if (report.complete) return;
+        console.error(`ERR_CORRUPT: the new store lacks data, or may lack data: to=${to}`);
+        onExit(1);
+      }),
+    );
+}
+
 function exportCommand(onExit: (code: number) => void): Command {
   return new Command('export')
     .summary('write the objects of a store as JSON')
@@ -115,34 +149,55 @@ function exportCommand(onExit: (code: number) => void): Command {
         const run = (report?: ReportProgress) =>
           toTarget(async (write) => {
             const exported = await exportStore(directory, write, report);
-            if (!isStandardStream(file)) checkMayReplace(file, exported.missing);
+            if (!isStandardStream(file)) checkMayReplace(file, exported);
             return exported;
           });
         // On a terminal, the progress line would overwrite the exported lines.
         const isOnTerminal = isStandardStream(file) && process.stdout.isTTY;
         const exported = await (isOnTerminal ? run() : withProgress(OPENING, run));
-        const { objects, missing, otherEntries, historyDamage } = exported;
-        for (const message of missing) console.error(`not exported: ${message}`);
-        if (otherEntries > 0) {
-          const entries = count(otherEntries, 'entry', 'entries');
-          console.error(`not exported: ${entries} from log.append, outside any object`);
-        }
-        if (historyDamage !== undefined) {
-          const text = 'entries of log.append were counted only up to damage in older history';
-          console.error(`warning: ${text}: ${historyDamage.message}`);
-        }
-        if (!isStandardStream(file)) print(`exported ${count(objects, 'object')} to ${file}`);
-        if (missing.length > 0) onExit(1);
+        for (const line of exportWarnings(exported)) console.error(line);
+        if (!isStandardStream(file))
+          print(`exported ${count(exported.objects, 'object')} to ${file}`);
+        if (omissionsOf(exported).length > 0) onExit(1);
       }),
     );
 }
 
-/** Throws if an export that lacks objects would replace a file, which may be a complete export. */
-function checkMayReplace(file: string, missing: readonly string[]): void {
-  if (missing.length === 0 || !existsSync(file) || !statSync(file).isFile()) return;
-  const lines = missing.map((message) => `not exported: ${message}\n`).join('');
+/** Returns one line for each object that the export lacks, or that may have lost changes. */
+function omissionsOf({ missing, damage }: Exported): string[] {
+  return [...missing.map((message) => `not exported: ${message}`), ...(damage?.doubts ?? [])];
+}
+
+function exportWarnings(exported: Exported): string[] {
+  const { otherEntries, historyDamage, damage } = exported;
+  const lines = omissionsOf(exported);
+  if (otherEntries > 0) {
+    const entries = count(otherEntries, 'entry', 'entries');
+    lines.push(`not exported: ${entries} from log.append, outside any object`);
+  }
+  if (historyDamage !== undefined) {
+    const text = 'entries of log.append were counted only up to damage in older history';
+    lines.push(`warning: ${text}: ${historyDamage.message}`);
+  }
+  if (damage === undefined) return lines;
+  const { error, details, doubts } = damage;
+  const outcome =
+    doubts.length === 0
+      ? 'warning: the objects are complete, but the store cannot be opened'
+      : 'ERR_CORRUPT: the export may lack changes, and has no end marker';
+  return [...lines, ...details.map((line) => `warning: ${line}`), `${outcome}: ${error.message}`];
+}
+
+/** Throws if an incomplete export would replace a file, which may be a complete export. */
+function checkMayReplace(file: string, exported: Exported): void {
+  const lines = omissionsOf(exported);
+  if (lines.length === 0 || !existsSync(file) || !statSync(file).isFile()) return;
   const text = `an incomplete export does not replace a file: file=${file}; export to a new file`;
-  throw new Error(`${lines}ERR_UNSUPPORTED: ${text}`);
+  const { damage } = exported;
+  const last = damage?.doubts.length
+    ? `ERR_CORRUPT: ${text}: ${damage.error.message}`
+    : `ERR_UNSUPPORTED: ${text}`;
+  throw new Error([...lines, last].join('\n'));
 }
 
 interface ImportFlags {

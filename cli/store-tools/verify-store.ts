@@ -27,7 +27,8 @@ export function verifyStore(directory: string, report?: ReportProgress): Promise
   );
 }
 
-async function verifyObjects(
+/** Reads every element of every object, and resolves to a text report. */
+export async function verifyObjects(
   snapshot: Snapshot,
   store: ReadOnlyStore,
   report?: ReportProgress,

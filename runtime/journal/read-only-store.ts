@@ -11,6 +11,7 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
+import { BATCH_HEADER_BYTES, RUN_BYTES } from './batch.ts';
 import { holderOf } from './directory-lock.ts';
 import {
   DiskFolder,
@@ -26,9 +27,11 @@ import type { JournalEnd } from './journal-writer.ts';
 import { listProcesses } from './process-files.ts';
 import { segmentOffset } from './segments.ts';
 import { copyStore, type StoreCopy } from './store-copy.ts';
+import { damagedError, RECOVER_REMEDY } from './store-damage.ts';
 import { directoryError } from './store-directory.ts';
 import { STORE_NAME } from './store-file.ts';
 import { readHeader, type StoreShape } from './store-shape.ts';
+import { TolerantFile } from './tolerant-file.ts';
 import { openWindow } from './window.ts';
 
 export interface ReadOptions {
@@ -54,6 +57,7 @@ export class ReadOnlyStore implements Disposable {
   readonly shape: StoreShape;
   readonly bytes: number;
   readonly #file: JournalFile;
+  readonly #ownsFile: boolean;
   readonly #writtenMs: number | undefined;
   readonly #options: ReadOptions;
   #bytesRead = 0;
@@ -61,28 +65,30 @@ export class ReadOnlyStore implements Disposable {
   #contents: JournalContents | undefined;
   #memory: LogMemory | undefined;
 
-  /** Reads the header, even if the store is in use. Throws ERR_INVALID_ARGUMENT if there is no store. */
-  constructor(directory: string, options: ReadOptions = {}) {
+  /**
+   * Reads the header, even if the store is in use. Throws ERR_INVALID_ARGUMENT if there is no store.
+   * @param file An open file to read instead of the directory's store. The caller closes it.
+   */
+  constructor(directory: string, options: ReadOptions = {}, file?: JournalFile) {
     this.#options = options;
     this.directory = resolve(directory);
-    this.#file = openForReading(this.directory);
+    this.#file = file ?? openForReading(this.directory);
+    this.#ownsFile = file === undefined;
     try {
-      this.#writtenMs = this.#lastWrittenMs();
+      this.#writtenMs = file ? undefined : this.#lastWrittenMs();
       this.bytes = this.#file.size();
-      const { format, shape } = readHeader(this.#file, STORE_NAME);
+      const { format, shape } = readHeader(this.#counted(this.#file), STORE_NAME);
       this.format = format;
       this.shape = shape;
     } catch (error) {
-      this.#file.close();
+      this[Symbol.dispose]();
       throw error;
     }
   }
 
   /** Resolves to true if the store is open, or was written after this object was created. */
   async mayHaveChanged(): Promise<boolean> {
-    if (listProcesses(this.directory).length > 0) return true;
-    if ((await holderOf(this.directory)) !== undefined) return true;
-    return this.#lastWrittenMs() !== this.#writtenMs;
+    return (await isInUse(this.directory)) || this.#lastWrittenMs() !== this.#writtenMs;
   }
 
   /** Copies the store to `target`. See copyStore(). */
@@ -92,17 +98,7 @@ export class ReadOnlyStore implements Disposable {
 
   /** Copies the store to a temporary file, which fill() then reads instead. Throws like copyStore(). */
   switchToCopy(): void {
-    let file: JournalFile | undefined;
-    try {
-      file = createUnnamedFile();
-      this.#copy = this.copyTo(file);
-    } catch (error) {
-      file?.close();
-      if (error instanceof TangoError) throw error;
-      const { code, message } = directoryError(tmpdir(), error);
-      const text = `an open store is read through a temporary copy, but ${message}`;
-      throw new TangoError(code, `${text}; set TMPDIR to another directory`, { cause: error });
-    }
+    this.#copy = writeTemporaryCopy('an open store', (file) => this.copyTo(file));
   }
 
   /** Returns the file offset at which the last batch ends, or undefined if there is no batch. */
@@ -114,15 +110,18 @@ export class ReadOnlyStore implements Disposable {
   /** Initializes a log from the store. No other thread may have the log's memory yet. Throws ERR_CORRUPT. */
   fill(memory: LogMemory): undefined {
     const store = this.#copy ?? { file: this.#file, shape: this.shape };
-    const reader = new JournalReader(this.#counted(store.file), STORE_NAME, store.shape);
+    const file = this.#counted(store.file);
     // A copy has only batches that were verified.
     const verifiesAll = this.#options.verifiesAll && this.#copy === undefined;
-    const contents = reader.scan(verifiesAll ? DISCARDING_VISITOR : undefined);
+    const contents = verifiesAll
+      ? new JournalReader(file, STORE_NAME, store.shape).scan(DISCARDING_VISITOR)
+      : findEnd(file, store.shape);
     // In an open store, an incomplete last batch is a write in progress.
     this.#contents = this.#copy ? { ...this.#copy.source, cutBytes: 0 } : contents;
     openWindow(memory, store, contents, 0);
     const shared = sharedDiskFile(() => memory.sharedFile.descriptor());
-    memory.file = new FileReader(memory, this.#counted(shared));
+    // A read includes the bytes that follow it. An unreadable block must fail only the entries that it holds.
+    memory.file = new FileReader(memory, new TolerantFile(this.#counted(shared)));
     this.#memory = memory;
   }
 
@@ -141,7 +140,7 @@ export class ReadOnlyStore implements Disposable {
   [Symbol.dispose](): void {
     this.#memory?.sharedFile.close();
     this.#copy?.file.close();
-    this.#file.close();
+    if (this.#ownsFile) this.#file.close();
   }
 
   /** Wraps `file` so that its reads are reported to `onRead`, and its writes throw. */
@@ -150,7 +149,7 @@ export class ReadOnlyStore implements Disposable {
       ...NO_WRITES,
       size: () => file.size(),
       read: (bytes, at) => {
-        const count = file.read(bytes, at);
+        const count = readOrExplain(file, bytes, at);
         this.#bytesRead += count;
         this.#options.onRead?.(this.#bytesRead);
         return count;
@@ -160,6 +159,56 @@ export class ReadOnlyStore implements Disposable {
 
   #lastWrittenMs(): number | undefined {
     return unlessMissing(() => modifiedMs(join(this.directory, STORE_NAME)));
+  }
+}
+
+/** Resolves to true if a process has the store open. */
+export async function isInUse(directory: string): Promise<boolean> {
+  return listProcesses(directory).length > 0 || (await holderOf(directory)) !== undefined;
+}
+
+/**
+ * Calls `write` with a new temporary file, which the caller closes unless `write` throws.
+ * @param what Names the store that is copied, for the message of a system error.
+ */
+export function writeTemporaryCopy<T>(what: string, write: (file: JournalFile) => T): T {
+  let file: JournalFile | undefined;
+  try {
+    file = createUnnamedFile();
+    return write(file);
+  } catch (error) {
+    file?.close();
+    if (error instanceof TangoError || !(error as NodeJS.ErrnoException).code) throw error;
+    const { code, message } = directoryError(tmpdir(), error);
+    const text = `${what} is read through a temporary copy, but ${message}`;
+    throw new TangoError(code, `${text}; set TMPDIR to another directory`, { cause: error });
+  }
+}
+
+/** Like JournalReader.scan(), but tolerates unreadable blocks if they cannot hide the end of the store. */
+function findEnd(file: JournalFile, shape: StoreShape): JournalContents {
+  const tolerant = new TolerantFile(file);
+  const read: JournalFile['read'] = (bytes, at) => tolerant.read(bytes, at);
+  const contents = new JournalReader({ ...file, read }, STORE_NAME, shape).scan();
+  const [unreadable] = tolerant.unreadableBlocks();
+  if (unreadable === undefined) return contents;
+  // A process that opens a closed store writes a minimal batch directly after the last batch, if it fits.
+  const { segments, offset } = contents.end;
+  const next = segmentOffset(segments.at(-1)?.index ?? 0, shape.segmentBytes) + offset;
+  const fits = offset > 0 && offset + BATCH_HEADER_BYTES + RUN_BYTES <= shape.segmentBytes;
+  if (contents.window === 0 && fits && !tolerant.isUnreadable(next, next + BATCH_HEADER_BYTES))
+    return contents;
+  throw damagedError(STORE_NAME, unreadable.start);
+}
+
+/** Converts a system error, so that it is not mistaken for a failure of the disk that a copy is written to. */
+function readOrExplain(file: ReadableFile, bytes: Uint8Array, at: number): number {
+  try {
+    return file.read(bytes, at);
+  } catch (cause) {
+    if (cause instanceof TangoError) throw cause;
+    const text = `the store cannot be read: file=${STORE_NAME}, offset=${at}: ${(cause as Error).message}`;
+    throw new TangoError('ERR_DISK_FAILED', `${text}; ${RECOVER_REMEDY}`, { cause });
   }
 }
 
@@ -175,7 +224,8 @@ function createUnnamedFile(): JournalFile {
   return diskFileOn(descriptor, tmpdir());
 }
 
-function openForReading(directory: string): JournalFile {
+/** Opens the file of a store. Throws ERR_INVALID_ARGUMENT if it is missing, or may not be read. */
+export function openForReading(directory: string): JournalFile {
   let file: JournalFile | undefined;
   try {
     file = new DiskFolder(directory).open(STORE_NAME, 'r');

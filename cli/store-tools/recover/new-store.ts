@@ -1,0 +1,151 @@
+/** Writes the store that a recovery creates. Every entry retains its position, and lost positions are junk. */
+import { TangoError } from '../../../common/tango-error.ts';
+import { Absent } from '../../../runtime/journal/batch.ts';
+import { EMPTY } from '../../../runtime/journal/journal-writer.ts';
+import type { StoreFile } from '../../../runtime/journal/store-file.ts';
+import { StoreRewriter } from '../../../runtime/journal/store-rewriter.ts';
+import {
+  CHECKPOINTS_ID,
+  encodeIndexPieces,
+  type Section,
+} from '../../../runtime/objects/base/checkpoint-index.ts';
+import { concatPieces, type EncodedState } from '../../../runtime/objects/base/object-state.ts';
+import { rechunk } from '../../../runtime/objects/records/large-record.ts';
+import {
+  BATCH_HEADER_BYTES,
+  type BatchRecord,
+  type ObjectId,
+  OtherMark,
+  PART_OVERHEAD_BYTES,
+  RecordKind,
+  recordBytes,
+} from '../../../runtime/objects/records/record.ts';
+import { encodeBatch, encodeRecord } from '../../../runtime/objects/records/record-writer.ts';
+import * as layout from '../../../shared-memory/entry-layout.ts';
+import { stageHeader } from '../../../shared-memory/entry-writer.ts';
+import { linkIntoStream } from '../../../shared-memory/stream-header.ts';
+import { endPositionOf } from './find-batches.ts';
+import { emptyLedgerEntry } from './lost-values.ts';
+import { StoredEntry } from './stored-entry.ts';
+import type { SurvivingLog } from './surviving-log.ts';
+
+const PART_BYTES_MAX = 64 * 1024;
+/** With smaller parts, the list of the parts of a record would not be shorter than the record. */
+const PART_BYTES_MIN = 16;
+
+export class NewStore {
+  /** The next position to write. */
+  next: number;
+  readonly #store: StoreFile;
+  readonly #rewriter: StoreRewriter;
+  readonly #trimMark: number;
+  /** The latest positions of the stream of checkpoints, for its backpointers. */
+  readonly #earlier: Float64Array;
+
+  /** @param store A file that has only its first block. */
+  constructor(store: StoreFile, trimMark: number) {
+    this.#store = store;
+    this.#rewriter = new StoreRewriter(store);
+    this.#rewriter.begin(trimMark);
+    this.next = this.#trimMark = trimMark;
+    // The stream leads below the trim mark. A playback from position 0 must therefore use the checkpoint.
+    this.#earlier = new Float64Array(store.shape.backpointers).fill(-1).fill(trimMark - 1, 0, 1);
+  }
+
+  /** Copies the surviving positions below `end`. With `dropsCheckpoints`, marks and indexes become junk. */
+  copy(log: SurvivingLog, end: number, dropsCheckpoints: boolean): void {
+    const { backpointers } = log.shape;
+    for (const batch of log.batches) {
+      if (endPositionOf(batch) < this.#trimMark) continue;
+      log.visit(batch, {
+        entry: (position, from, at, bytes) => {
+          const entry = StoredEntry.at(from, at, backpointers);
+          if (entry === undefined || position < this.next) return;
+          if (dropsCheckpoints && entry.streams.includes(CHECKPOINTS_ID)) return;
+          this.#fill(position, Absent.JUNK);
+          // The new trim mark is lower if objects refer to older values. Other entries stay trimmed.
+          if (position < log.trimMark && entry.kind !== layout.EntryKind.OBJECTS)
+            this.#fill(position + 1, Absent.TRIMMED);
+          else this.#rewriter.entry(this.next++, from, at, bytes);
+        },
+        absent: (position, count, what) => {
+          this.#fill(position, Absent.JUNK);
+          this.#fill(position + count, what);
+        },
+        trimmed: (position) => {
+          if (position >= this.#trimMark && position < this.next) this.#rewriter.trimmed(position);
+        },
+      });
+    }
+    this.#fill(end, Absent.JUNK);
+  }
+
+  /** Appends the entry that lost ledger entries refer to, and then a checkpoint with these states. */
+  appendCheckpoint(states: ReadonlyMap<ObjectId, EncodedState>): void {
+    this.#append(emptyLedgerEntry(), false);
+    const covered =
+      this.#append({ kind: RecordKind.MARK, number: OtherMark.STILL_WRITING + 1 }, true) + 1;
+    const sections = Array.from(states, ([object, state]): Section => {
+      const { length: bytes, digest, lowest, pieces } = state;
+      const lowestField = Number.isFinite(lowest) && { lowest };
+      return { object, bytes, digest, ...lowestField, parts: this.#appendParts(pieces) };
+    });
+    const summary = { covered, limit: covered, limitBefore: 0, aborted: [] };
+    const index = concatPieces(encodeIndexPieces({ ...summary, sections }));
+    let record: BatchRecord = { kind: RecordKind.CHECKPOINT, index };
+    while (recordBytes(record) + BATCH_HEADER_BYTES > this.#store.shape.entryBytesMax) {
+      const bytes = encodeRecord(record);
+      const parts = this.#appendParts([bytes]);
+      record = { kind: RecordKind.LARGE, snapshot: parts[0], bytes: bytes.length, parts };
+    }
+    this.#append(record, true);
+  }
+
+  /** Writes the last batch, which marks the store as closed. See BatchHead for `threads`. */
+  end(threads: number): void {
+    const end = { ...EMPTY, mark: this.next };
+    this.#rewriter.end({
+      end,
+      threads,
+      window: 0,
+      cutBytes: 0,
+      recordBytes: [],
+      mayHaveTrims: true,
+    });
+  }
+
+  #fill(end: number, what: Absent): void {
+    if (end <= this.next) return;
+    this.#rewriter.absent(this.next, end - this.next, what);
+    this.next = end;
+  }
+
+  #appendParts(pieces: Iterable<Uint8Array>): number[] {
+    const { entryBytesMax } = this.#store.shape;
+    const partBytes = Math.min(PART_BYTES_MAX, entryBytesMax) - PART_OVERHEAD_BYTES;
+    if (partBytes < 2 * PART_BYTES_MIN) {
+      const text = `a checkpoint cannot be written in entries of at most ${entryBytesMax} bytes`;
+      throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
+    }
+    const parts = rechunk(pieces, new Uint8Array(partBytes));
+    return Array.from(parts, (bytes) => this.#append({ kind: RecordKind.PART, bytes }, false));
+  }
+
+  #append(record: BatchRecord, isInStream: boolean): number {
+    const { backpointers } = this.#store.shape;
+    const position = this.next++;
+    const payload = encodeBatch(0, 0, [record]);
+    const streamCount = Number(isInStream);
+    const headers = new Int32Array(streamCount * layout.streamHeaderWords(backpointers));
+    if (isInStream)
+      linkIntoStream(headers, 0, { stream: CHECKPOINTS_ID, position, earlier: this.#earlier });
+    const bytes = new Uint8Array(layout.entryFootprint(payload.length, streamCount, backpointers));
+    const writer = { writerThread: 0, writerSequence: 0, epoch: 1 };
+    const header = { ...writer, position, payloadBytes: payload.length, streamCount };
+    const words = new Int32Array(bytes.buffer);
+    stageHeader(words, 0, { ...header, kind: layout.EntryKind.OBJECTS }, headers, headers.length);
+    bytes.set(payload, layout.payloadOffset(headers.length));
+    this.#rewriter.entry(position, bytes, 0, bytes.length);
+    return position;
+  }
+}

@@ -1,0 +1,145 @@
+/** The report of `tangolog recover` (docs/operations/store-tools.md#recover), as data and as text. */
+import { show } from '../../../common/arguments.ts';
+import { formatLine } from '../../../tango-objects/export/json-lines.ts';
+import { count } from '../../text/counts.ts';
+import type { LedgerEntry } from './lost-values.ts';
+import type { Range } from './ranges.ts';
+
+/** The text lists at most this many ranges or keys in one line. The JSON report has all of them. */
+const LISTED_MAX = 20;
+
+/** 'damaged' means that something is missing, and 'uncertain' that something may be missing. */
+export type Status = 'complete' | 'uncertain' | 'damaged';
+
+export interface ObjectReport {
+  readonly name: string;
+  readonly class: string;
+  readonly status: Status;
+  /** The positions at which the object has, or may have, lost changes. */
+  readonly positions: readonly Range[];
+  /** Its state in a checkpoint is damaged, and the history that it replaced is gone. */
+  readonly stateLost?: true;
+  readonly nameLost?: true;
+  /** It was created after a lost change of the directory, so its contents may be another object's. */
+  readonly nameInferred?: true;
+  readonly lostKeys?: readonly unknown[];
+  readonly lostEntries?: readonly LedgerEntry[];
+}
+
+export interface RecoveryReport {
+  /** Whether the new store is known to have all objects, changes and entries of the source. */
+  readonly complete: boolean;
+  /** Whether the source ends with a close(). */
+  readonly closed: boolean;
+  /** Whether the first block is lost, and the store's sizes with it. */
+  readonly headerLost: boolean;
+  /** Whether batches are, or may be, missing after the last batch that was found. */
+  readonly endLost: boolean;
+  /** The file offsets of flipped bits that were corrected. */
+  readonly correctedBytes: readonly number[];
+  readonly damagedBytes: readonly Range[];
+  readonly unreadableBytes: readonly Range[];
+  readonly lostPositions: readonly Range[];
+  /** The positions of the transactions that were left out, because they may have aborted. */
+  readonly transactionsInDoubt: readonly number[];
+  /** The status of the list of objects. Unless it is complete, creations, drops or renames are missing. */
+  readonly names: Status;
+  readonly objects: readonly ObjectReport[];
+  /** The status of the entries from `log.append`, and the streams that are known to have lost some. */
+  readonly entries: Status;
+  readonly damagedStreams: readonly number[];
+  /** The retained positions of the new store. */
+  readonly positions: Range;
+  /** Set if the locks were reset. All later fencing tokens are above this value. */
+  readonly tokensAbove?: number;
+}
+
+export function describeRecovery(report: RecoveryReport, to: string): string {
+  const { objects, positions, complete } = report;
+  const recovered = `${count(objects.length, 'object')} and ${count(positions.end - positions.start, 'position')}`;
+  const lines = [
+    ...describeDamage(report),
+    ...describeLosses(report),
+    `recovered ${recovered} to ${to}`,
+    complete ? 'nothing is missing' : summaryOf(report),
+  ];
+  return lines.join('\n');
+}
+
+/** Keys that JSON cannot represent use the notation of an export. */
+export function recoveryAsJson(report: RecoveryReport): string {
+  const objects = report.objects.map((object) => JSON.parse(formatLine({ ...object })));
+  return JSON.stringify({ ...report, objects }, undefined, 2);
+}
+
+/** Describes the damage in the file. */
+export function describeDamage(report: RecoveryReport): string[] {
+  const { correctedBytes, damagedBytes, unreadableBytes, lostPositions } = report;
+  return [
+    correctedBytes.length > 0 &&
+      `corrected a flipped bit at offset ${listOf(correctedBytes.map(String))}`,
+    damagedBytes.length > 0 && `damaged bytes: ${rangesOf(damagedBytes)}`,
+    unreadableBytes.length > 0 && `unreadable bytes: ${rangesOf(unreadableBytes)}`,
+    lostPositions.length > 0 && `lost positions: ${rangesOf(lostPositions)}`,
+    report.headerLost && 'the first block is lost, so the sizes are the defaults, without a limit',
+    report.endLost && 'the end of the store is lost, so the latest changes may be missing',
+  ].filter((line) => line !== false);
+}
+
+/** Describes what the objects have lost. */
+export function describeObjects({ names, objects }: RecoveryReport): string[] {
+  const lines = objects.filter(({ status }) => status !== 'complete').map(describeObject);
+  if (names === 'complete') return lines;
+  const verb = names === 'damaged' ? 'has lost' : 'may have lost';
+  return [`${names}: the list of objects ${verb} a creation, a drop or a rename`, ...lines];
+}
+
+function describeLosses(report: RecoveryReport): string[] {
+  const { transactionsInDoubt: inDoubt, entries, damagedStreams, tokensAbove } = report;
+  const inStreams =
+    damagedStreams.length > 0 ? `, in streams ${listOf(damagedStreams.map(String))}` : '';
+  return [
+    ...describeObjects(report),
+    inDoubt.length > 0 &&
+      `left out the transactions that may have aborted, at positions ${listOf(inDoubt.map(String))}`,
+    entries === 'damaged' && `damaged: entries from log.append are lost${inStreams}`,
+    entries === 'uncertain' &&
+      'uncertain: if the store had entries from log.append, some may be lost',
+    tokensAbove !== undefined &&
+      `all locks are released, and fencing tokens continue above ${tokensAbove}`,
+    !report.closed &&
+      'the source was not closed, so the new store has the changes that were in its file',
+  ].filter((line) => line !== false);
+}
+
+function describeObject(object: ObjectReport): string {
+  const { name, status, positions, lostKeys, lostEntries } = object;
+  const entryOf = ({ ledger, entry }: LedgerEntry): string => `entry ${entry} of ledger ${ledger}`;
+  const reasons = [
+    object.nameLost && 'its name and class are lost',
+    object.nameInferred && 'its contents may belong to another name',
+    object.stateLost && 'its checkpoint is damaged, so any part of it may be missing',
+    positions.length > 0 && `changes may be missing at positions ${rangesOf(positions)}`,
+    lostKeys && `the values are lost for the keys ${listOf(lostKeys.map((key) => show(key)))}`,
+    lostEntries && `these entries are now empty: ${listOf(lostEntries.map(entryOf))}`,
+  ];
+  return `${status}: ${JSON.stringify(name)} (${object.class}): ${reasons.filter(Boolean).join('; ')}`;
+}
+
+function summaryOf({ objects, names }: RecoveryReport): string {
+  const complete = objects.filter(({ status }) => status === 'complete').length;
+  if (complete === objects.length && names === 'complete') return 'every object is complete';
+  return `known to be complete: ${complete} of ${count(objects.length, 'object')}`;
+}
+
+/** The text gives the last number of a range, and the JSON report the number after it. */
+function rangesOf(ranges: readonly Range[]): string {
+  return listOf(
+    ranges.map(({ start, end }) => (end - start > 1 ? `${start} to ${end - 1}` : `${start}`)),
+  );
+}
+
+function listOf(items: readonly string[]): string {
+  const rest = items.length > LISTED_MAX ? ` and ${items.length - LISTED_MAX} more` : '';
+  return items.slice(0, LISTED_MAX).join(', ') + rest;
+}

@@ -1,0 +1,217 @@
+/**
+ * Writes all that can be read of a damaged store to a new file.
+ *
+ *   file ──▶ batches ──▶ entries and gaps ──▶ losses per stream ──▶ states of the objects ──▶ new store
+ *
+ * The new store has the surviving entries at their positions. If entries are lost, it ends with a new
+ * checkpoint, because its objects could not be played from the old checkpoints and the entries.
+ */
+import { randomInt } from 'node:crypto';
+import { BATCH_HEADER_BYTES, BatchReader } from '../../../runtime/journal/batch.ts';
+import { HeaderMarks, Mark } from '../../../runtime/journal/header-marks.ts';
+import { type JournalFile, writeFully } from '../../../runtime/journal/journal-folder.ts';
+import type { FileShape } from '../../../runtime/journal/segment-index.ts';
+import { SEGMENTS_MIN, segmentOffset } from '../../../runtime/journal/segments.ts';
+import { encodeShape, ID_END, SHAPE_BYTES } from '../../../runtime/journal/store-shape.ts';
+import type { TolerantFile } from '../../../runtime/journal/tolerant-file.ts';
+import { CHECKPOINTS_ID, DIRECTORY_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
+import { EntryKind } from '../../../shared-memory/entry-layout.ts';
+import { findBatches, type LocatedBatch } from './find-batches.ts';
+import { findCheckpoints } from './found-checkpoints.ts';
+import { findShape } from './lost-header.ts';
+import { NewStore } from './new-store.ts';
+import { clipped, merged, type Range, single } from './ranges.ts';
+import { RebuiltObjects } from './rebuild-objects.ts';
+import type { RecoveryReport } from './recovery-report.ts';
+import { StreamLosses } from './stream-losses.ts';
+import { SurvivingLog } from './surviving-log.ts';
+
+/** If the end of a store is lost, the new store skips this many positions, which may have been granted. */
+const SKIPPED_POSITIONS = 2 ** 20;
+
+/** The report, before the new store has been read. `objects` is undefined if no entry is lost. */
+export type Salvaged = Omit<RecoveryReport, 'objects'> & Partial<Pick<RecoveryReport, 'objects'>>;
+
+export interface SalvageOptions {
+  /** Whether to correct single flipped bits. See flipped-bit.ts for the risk. */
+  readonly correctsBits: boolean;
+  /** Whether to copy the changes that the states of the objects already include. */
+  readonly copiesHistory: boolean;
+}
+
+/** What a report says if no entry is lost. */
+export const NO_LOSSES = {
+  complete: true,
+  transactionsInDoubt: [],
+  names: 'complete',
+  entries: 'complete',
+  damagedStreams: [],
+} as const;
+
+/**
+ * Writes the new store to the empty file `target`. Throws ERR_CORRUPT if `source` is no store,
+ * ERR_UNSUPPORTED for data of a later version, ERR_DISK_FAILED if `source` changes, and the system errors of
+ * `target`.
+ */
+export function salvage(
+  source: TolerantFile,
+  target: JournalFile,
+  options: SalvageOptions,
+): Salvaged {
+  const {
+    layout,
+    shape: found,
+    isLost: headerLost,
+    correctedAt,
+  } = findShape(source, options.correctsBits);
+  const durable = headerLost ? 0 : new HeaderMarks(source, layout.id).load().get(Mark.DURABLE);
+  const chain = findBatches(source, layout, options.correctsBits);
+  const log = new SurvivingLog(source, layout, chain);
+  const { window = 0, threads = 0 } = chain.at(-1)?.header ?? {};
+  const lostEnd = lostEndOf(source, layout, chain, durable);
+  const endLost = lostEnd !== undefined;
+  const next = log.end + window + (endLost ? SKIPPED_POSITIONS : 0);
+  const lost = clipped(log.lost, log.trimMark, log.end);
+  const { copiesHistory } = options;
+  const isCopy = copiesHistory && lost.length === 0 && !endLost;
+  const rebuilt = isCopy ? undefined : rebuild(log, { next, endLost, copiesHistory });
+  const trimMark = rebuilt?.trimMark ?? log.trimMark;
+
+  const shape = { ...found, id: randomInt(ID_END) };
+  writeFully(target, encodeShape(shape), 0);
+  const store = new NewStore({ file: target, shape }, trimMark);
+  store.copy(log, next, rebuilt !== undefined);
+  if (rebuilt?.states.size) store.appendCheckpoint(rebuilt.states);
+  store.end(threads);
+
+  const gaps = log.gaps.filter(
+    ({ positions: { start, end } }) => end > log.trimMark || start >= log.trimMark,
+  );
+  const firstBlock = headerLost ? [{ start: 0, end: SHAPE_BYTES }] : [];
+  const corrected = [correctedAt, ...chain.map((batch) => batch.correctedAt)];
+  return {
+    ...NO_LOSSES,
+    closed: window === 0 && !endLost,
+    headerLost,
+    endLost,
+    correctedBytes: corrected.filter((offset) => offset !== undefined),
+    damagedBytes: merged([
+      ...firstBlock,
+      ...gaps.flatMap(({ bytes }) => bytes),
+      ...(lostEnd ?? []),
+    ]),
+    unreadableBytes: merged(source.unreadableBlocks()),
+    lostPositions: merged([...lost, ...(rebuilt?.leftOut ?? [])]),
+    positions: { start: trimMark, end: store.next },
+    ...rebuilt?.report,
+  };
+}
+
+/** Rebuilds the objects, and chooses the trim mark of the new store. */
+function rebuild(
+  log: SurvivingLog,
+  plan: { next: number; endLost: boolean; copiesHistory: boolean },
+) {
+  const { next, endLost, copiesHistory } = plan;
+  const checkpoints = findCheckpoints(log);
+  const sections = checkpoints.flatMap((checkpoint) => [...checkpoint.sections.values()]);
+  const losses = new StreamLosses(
+    log,
+    sections.flatMap(({ parts }) => parts),
+    endLost,
+  );
+  const objects = new RebuiltObjects({ log, checkpoints, losses }, next);
+  const { states, changes, directory, tokensAbove } = objects;
+  const firstAppended = firstAppendedPosition(log);
+  // The history of the objects begins after their last lost change, so that no feed skips a change silently.
+  let historyStart = Math.max(
+    log.trimMark,
+    changes.unrepeatableEnd,
+    losses.unknown.at(-1)?.end ?? 0,
+  );
+  for (const { position, streams } of log.unverified.values()) {
+    if (streams.some((stream) => stream >= DIRECTORY_ID && stream !== CHECKPOINTS_ID))
+      historyStart = Math.max(historyStart, position + 1);
+  }
+  let trimMark = Math.min(copiesHistory && !endLost ? historyStart : next, firstAppended);
+  for (const { lowest } of states.values()) trimMark = Math.min(trimMark, lowest);
+  // A thread may play the directory from position 0 instead of using a checkpoint, unless 0 is trimmed.
+  const isRepeatable = (): boolean => changes.unrepeatableEnd === 0 && directory.isRepeatable();
+  if (trimMark === 0 && states.size > 0 && !isRepeatable()) trimMark = 1;
+  const leftOut = firstAppended < trimMark ? [single(firstAppended)] : [];
+  const entries = entryLosses(log, losses, leftOut.length > 0);
+  const statuses = [
+    objects.directoryStatus,
+    entries.entries,
+    ...objects.reports.map(({ status }) => status),
+  ];
+  const report = {
+    complete: statuses.every((status) => status === 'complete'),
+    transactionsInDoubt: changes.inDoubt.filter((position) => position >= log.trimMark),
+    names: objects.directoryStatus,
+    objects: objects.reports,
+    ...entries,
+    ...(tokensAbove !== undefined && { tokensAbove }),
+  };
+  return { states, trimMark, leftOut, report };
+}
+
+/** Returns the position of the first retained entry from `log.append`, or Infinity if there is none. */
+function firstAppendedPosition(log: SurvivingLog): number {
+  for (const { position, kind } of log.entries()) {
+    if (kind === EntryKind.APPLICATION && position >= log.trimMark) return position;
+  }
+  return Number.POSITIVE_INFINITY;
+}
+
+function entryLosses(
+  log: SurvivingLog,
+  losses: StreamLosses,
+  hasLeftOut: boolean,
+): Pick<RecoveryReport, 'entries' | 'damagedStreams'> {
+  const damagedStreams = [...losses.streams()].filter(
+    (stream) =>
+      stream < DIRECTORY_ID && losses.of(stream, log.trimMark).some(({ isCertain }) => isCertain),
+  );
+  const isSeen = [...log.unverified.values()].some(
+    ({ kind, position }) => kind === EntryKind.APPLICATION && position >= log.trimMark,
+  );
+  if (hasLeftOut || isSeen || damagedStreams.length > 0)
+    return { entries: 'damaged', damagedStreams };
+  const isUncertain = clipped(losses.unknown, log.trimMark, Number.POSITIVE_INFINITY).length > 0;
+  return { entries: isUncertain ? 'uncertain' : 'complete', damagedStreams };
+}
+
+/**
+ * Returns the bytes where batches may have followed the last batch of the chain, or undefined if the store
+ * ends there.
+ * @param durable The number of a batch that the first block records as durable, or 0.
+ */
+function lostEndOf(
+  file: TolerantFile,
+  { id, segmentBytes, backpointers }: FileShape,
+  chain: readonly LocatedBatch[],
+  durable: number,
+): Range[] | undefined {
+  const { offset = SHAPE_BYTES, header } = chain.at(-1) ?? {};
+  const { number = 0, checksum = 0, window = 0, bytes = 0, segments = SEGMENTS_MIN } = header ?? {};
+  const isClosed = window === 0 && number > 0;
+  if (isClosed && number === durable) return undefined;
+  const start = offset + bytes;
+  const segmentEnd = offset - ((offset - SHAPE_BYTES) % segmentBytes) + segmentBytes;
+  const following = new Uint8Array(Math.min(BATCH_HEADER_BYTES, segmentEnd - start));
+  const isCutHere = file.read(following, start) < following.length;
+  const isTorn =
+    new BatchReader(following, id, backpointers).tornBytesAt(0, { number, checksum }) > 0;
+  const isHidden = isCutHere || isTorn || file.isUnreadable(start, start + following.length);
+  // The next batch may also have begun another segment. The batch that opens a closed store is too small.
+  const mayHaveMoved = !isClosed || segmentEnd - start < 2 * BATCH_HEADER_BYTES;
+  const cut = { start: file.size(), end: segmentOffset(segments, segmentBytes) };
+  const starts = new Set(chain.map((batch) => batch.offset));
+  const isSegmentHidden = file
+    .unreadableBlocks()
+    .some((block) => (block.start - SHAPE_BYTES) % segmentBytes === 0 && !starts.has(block.start));
+  const isLost =
+    number < durable || isHidden || (mayHaveMoved && (cut.start < cut.end || isSegmentHidden));
+  return isLost ? merged([{ start, end: segmentEnd }, cut]) : undefined;
+}
