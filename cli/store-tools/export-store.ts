@@ -77,7 +77,7 @@ async function exportDamaged(
   try {
     const found = { ...salvaged, objects: salvaged.objects ?? [] };
     const statuses = [found.names, ...found.objects.map(({ status }) => status)];
-    if (found.endLost || statuses.includes('damaged')) throw error;
+    if (statuses.includes('damaged')) throw error;
     const doubts = describeObjects(found);
     const use = exportTo(write, report, doubts.length === 0);
     const exported = await withStoreFile(file, { report }, use);

@@ -201,7 +201,7 @@ function findEnd(file: JournalFile, shape: StoreShape): JournalContents {
   throw damagedError(STORE_NAME, unreadable.start);
 }
 
-/** Converts a system error, so that it is not mistaken for a failure of the disk that a copy is written to. */
+/** Converts a system error, so that it is not mistaken for a failure of the disk that receives a copy. */
 function readOrExplain(file: ReadableFile, bytes: Uint8Array, at: number): number {
   try {
     return file.read(bytes, at);

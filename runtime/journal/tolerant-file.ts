@@ -1,4 +1,4 @@
-/** Reads a file that has unreadable blocks, such as bad sectors or blocks with a wrong file system checksum. */
+/** Reads a file with unreadable blocks, such as bad sectors or blocks that fail a file system's checksum. */
 import type { ReadableFile } from './journal-folder.ts';
 
 /** The unit in which disks and file systems fail. */

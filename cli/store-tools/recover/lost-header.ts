@@ -22,6 +22,7 @@ import { tryEachBit } from './flipped-bit.ts';
 import { StoredEntry } from './stored-entry.ts';
 
 const READ_BYTES = 2 ** 20;
+const PADDING = 0x0a;
 /** The number of backpointers is a multiple of this value. */
 const BACKPOINTERS_STEP = 4;
 
@@ -47,7 +48,8 @@ export function findShape(file: TolerantFile, correctsBits: boolean): FoundShape
   const count = file.read(block, 0);
   let shape = tryReadShape(block, count);
   if (shape !== undefined) return { layout: shape, shape, isLost: false };
-  if (correctsBits && block.some((byte) => byte !== 0)) {
+  const hasPadding = block.filter((byte) => byte === PADDING).length > SHAPE_BYTES / 2;
+  if (correctsBits && hasPadding) {
     const correctedAt = tryEachBit(block, () => (shape = tryReadShape(block, count)) !== undefined);
     if (shape !== undefined && correctedAt !== undefined)
       return { layout: shape, shape, isLost: false, correctedAt };

@@ -1,4 +1,4 @@
-/** Writes the store that a recovery creates. Every entry retains its position, and lost positions are junk. */
+/** Writes the new store of a recovery. Every entry retains its position, and lost positions are junk. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { Absent } from '../../../runtime/journal/batch.ts';
 import { EMPTY } from '../../../runtime/journal/journal-writer.ts';

@@ -56,11 +56,11 @@ export interface RecoveryReport {
 
 export function describeRecovery(report: RecoveryReport, to: string): string {
   const { objects, positions, complete } = report;
-  const recovered = `${count(objects.length, 'object')} and ${count(positions.end - positions.start, 'position')}`;
+  const retained = count(positions.end - positions.start, 'position');
   const lines = [
     ...describeDamage(report),
     ...describeLosses(report),
-    `recovered ${recovered} to ${to}`,
+    `recovered ${count(objects.length, 'object')} and ${retained} to ${to}`,
     complete ? 'nothing is missing' : summaryOf(report),
   ];
   return lines.join('\n');

@@ -1,7 +1,15 @@
 /** Damages the file of a store in memory, and recovers it. For tests. */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
+import { BatchWriter } from '../../../../runtime/journal/batch-writer.ts';
+import { encodeShape, shapeOf } from '../../../../runtime/journal/store-shape.ts';
 import { TolerantFile } from '../../../../runtime/journal/tolerant-file.ts';
+import { FIRST_OBJECT_ID } from '../../../../runtime/objects/base/checkpoint-index.ts';
+import type { BatchRecord } from '../../../../runtime/objects/records/record.ts';
+import { encodeBatch } from '../../../../runtime/objects/records/record-writer.ts';
+import { checkOpenOptions } from '../../../../runtime/options/open-options.ts';
+import { EntryKind, streamHeaderWords } from '../../../../shared-memory/entry-layout.ts';
+import { linkIntoStream } from '../../../../shared-memory/stream-header.ts';
 import { writeNewStore } from '../../backup-store.ts';
 import type { RecoveryReport } from '../recovery-report.ts';
 import { salvage } from '../salvage.ts';
@@ -38,19 +46,46 @@ export function garbled(file: Buffer, ...offsets: number[]): DamagedFile {
   return { bytes };
 }
 
-/** Recovers the file to a new directory in `folder`. The report has no objects if no entry is lost. */
-export async function recoverFile(
-  { bytes, unreadable = [] }: DamagedFile,
-  folder: string,
-): Promise<{ directory: string; report: RecoveryReport }> {
+export function sourceOf({ bytes, unreadable = [] }: DamagedFile): TolerantFile {
   const read = (into: Uint8Array, at: number): number => {
     if (unreadable.some((block) => block < at + into.length && at < block + BLOCK_BYTES))
       throw Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO' });
     return at < bytes.length ? bytes.copy(into, 0, at) : 0;
   };
-  const source = new TolerantFile({ size: () => bytes.length, read });
+  return new TolerantFile({ size: () => bytes.length, read });
+}
+
+/** Recovers the file to a new directory in `folder`. The report has no objects if no entry is lost. */
+export async function recoverFile(
+  damaged: DamagedFile,
+  folder: string,
+): Promise<{ directory: string; report: RecoveryReport }> {
+  const source = sourceOf(damaged);
   const directory = mkdtempSync(join(folder, 'recovered-'));
   const options = { correctsBits: true, copiesHistory: true };
   const salvaged = await writeNewStore(directory, async (file) => salvage(source, file, options));
   return { directory, report: { objects: [], ...salvaged } };
+}
+
+/** Returns the file of a store with one batch for each record. All records change the first object. */
+export function fileWith(records: readonly BatchRecord[]): Buffer {
+  const shape = shapeOf(checkOpenOptions({}), 1);
+  const pieces = [Buffer.from(encodeShape(shape))];
+  const earlier = new Float64Array(shape.backpointers).fill(-1);
+  const batch = new BatchWriter(BLOCK_BYTES);
+  const fields = { trimMark: 0, threads: 0, segments: 2, window: 0 };
+  let [offset, before] = [BLOCK_BYTES, 0];
+  for (const [position, record] of records.entries()) {
+    const headers = new Int32Array(streamHeaderWords(shape.backpointers));
+    linkIntoStream(headers, 0, { stream: FIRST_OBJECT_ID, position, earlier });
+    const payload = encodeBatch(0, 0, [record]);
+    const writer = { writerThread: 0, writerSequence: 0, epoch: 1, kind: EntryKind.OBJECTS };
+    const header = { ...writer, position, payloadBytes: payload.length, streamCount: 1 };
+    batch.begin(BLOCK_BYTES);
+    batch.addNewEntry(header, headers, headers.length, payload);
+    const head = { ...fields, number: position + 1, before, first: position };
+    pieces.push(Buffer.from(batch.finish(shape.id, offset, head)));
+    [offset, before] = [offset + batch.bytes, batch.checksum];
+  }
+  return Buffer.concat(pieces);
 }
