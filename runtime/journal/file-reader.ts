@@ -10,7 +10,7 @@
  */
 import { crc32 } from 'node:zlib';
 import type { EntryFile, LogMemory } from '../../actors/log-memory.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import type { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { EntryReader, type EntrySlots } from '../../shared-memory/entry-reader.ts';
 import {
@@ -24,6 +24,7 @@ import { sharedDiskFile } from './disk-folder.ts';
 import type { ReadableFile } from './journal-folder.ts';
 import { BatchLoader, type FileShape, type Page, SegmentIndex } from './segment-index.ts';
 import { segmentOffset, segmentsIn } from './segments.ts';
+import { damagedError } from './store-damage.ts';
 import { STORE_NAME } from './store-file.ts';
 
 /** How many times to list the segments again. A listing can miss a segment that is being moved. */
@@ -292,7 +293,6 @@ export class FileReader implements EntryFile {
   #damaged(position: number): TangoError {
     const segment = this.#segments[countOf(this.#segments, ({ first }) => first <= position) - 1];
     const offset = segment?.damageNear(position) ?? segmentOffset(0, 0);
-    const text = `the store is damaged: file=${STORE_NAME}, offset=${offset}`;
-    return new TangoError('ERR_CORRUPT', text, { position });
+    return damagedError(STORE_NAME, offset, { position });
   }
 }

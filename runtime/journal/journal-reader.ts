@@ -12,7 +12,7 @@
  * A moved segment is one that was copied to a lower offset to shrink the file (protocol.md#shrinking).
  */
 
-import { TangoError } from '../../common/tango-error.ts';
+import type { TangoError } from '../../common/tango-error.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -33,7 +33,10 @@ import {
   withoutOriginals,
 } from './segment-list.ts';
 import { SEGMENTS_MIN, type Segment, segmentOffset, segmentsIn } from './segments.ts';
+import { damagedError } from './store-damage.ts';
 import type { StoreShape } from './store-shape.ts';
+
+export { damagedError };
 
 /** The result of recovery: what the file contains, and where the journal continues. */
 export interface JournalContents {
@@ -220,10 +223,6 @@ export class JournalReader {
     this.#batches.fileOffset = fileOffset + displacement;
     this.#file.read(this.#bytes.subarray(0, bytes), fileOffset);
   }
-}
-
-export function damagedError(name: string, offset: number): TangoError {
-  return new TangoError('ERR_CORRUPT', `the store is damaged: file=${name}, offset=${offset}`);
 }
 
 /** Describes a store that uses `segments`, and whose last batch is `batch` at the file offset `last`. */

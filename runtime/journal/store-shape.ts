@@ -21,6 +21,7 @@ import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
 import { eraseMarks } from './header-marks.ts';
 import { type JournalFile, writeFully } from './journal-folder.ts';
+import { damagedError, RECOVER_REMEDY } from './store-damage.ts';
 
 /** The format that this version writes. It reads all earlier formats as well. */
 export const FORMAT = 3;
@@ -113,12 +114,11 @@ export function readHeader(file: Pick<JournalFile, 'read'>, name: string): Store
   const bytes = file.read(block, 0);
   eraseMarks(block);
   if (MAGIC.compare(block, 0, MAGIC.length) !== 0) {
-    throw new TangoError('ERR_CORRUPT', `not a tangolog store: file=${name}, offset=0`);
+    const remedy = `if it was a store, ${RECOVER_REMEDY}`;
+    throw new TangoError('ERR_CORRUPT', `not a tangolog store: file=${name}, offset=0; ${remedy}`);
   }
   const format = bytes < SHAPE_BYTES ? undefined : formatOf(block);
-  if (format === undefined) {
-    throw new TangoError('ERR_CORRUPT', `the store is damaged: file=${name}, offset=0`);
-  }
+  if (format === undefined) throw damagedError(name, 0);
   if (format > FORMAT) {
     const text = `a later version of tangolog has written the store: file=${name}, format=${format}`;
     throw new TangoError(

@@ -162,7 +162,7 @@ function outcomeOf(disk: SimulatedDisk, model: StoreModel): Outcome {
   } catch (error) {
     if (!(error instanceof TangoError)) throw error;
     assert.is(error.code, 'ERR_CORRUPT');
-    assert.match(error.message, /: file=log, offset=\d+$/);
+    assert.match(error.message, /: file=log, offset=\d+; .*`tangolog recover /);
     return 'corrupt';
   }
 }
