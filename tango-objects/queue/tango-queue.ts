@@ -17,6 +17,7 @@ import {
   GROWTH_OF,
 } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
+import { hasSurplus, rejectSurplus, surplusError } from '../../runtime/surplus-arguments.ts';
 import { frozenState, mapLazily, stateRestorer } from '../base/state-slices.ts';
 import {
   contentOf,
@@ -112,6 +113,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    * change. With etcd, await {@link Tango.sync} first to see the latest changes of other processes.
    */
   peek(): T | undefined {
+    if (hasSurplus(arguments, 0)) throw surplusError('peek', arguments, 0);
     this.#readHead();
     return forReader(this.#elements[this.#head - this.#first]);
   }
@@ -124,6 +126,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Iterates over the elements as they are at this call, oldest first, without removing them. */
   values(): IterableIterator<T> {
+    if (hasSurplus(arguments, 0)) throw surplusError('values', arguments, 0);
     this.ready();
     const elements = this.#elements as Stored<T>[];
     const end = elements.length;
@@ -163,12 +166,14 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    * element is lost. To prevent that, shift it in a transaction that also stores it elsewhere.
    */
   shift(): Promise<T | undefined> {
+    if (hasSurplus(arguments, 0)) return rejectSurplus('shift', arguments, 0);
     if (this.#binding.isInBody()) return Promise.resolve(this.shiftSync());
     return this.change<Shifted<T>>([SHIFT], [HEAD]).then(elementOf);
   }
 
   /** Removes the first element, blocks until the change is in the log, and returns it. See {@link shift}. */
   shiftSync(): T | undefined {
+    if (hasSurplus(arguments, 0)) throw surplusError('shiftSync', arguments, 0);
     if (this.#binding.isInBody()) this.#readHead();
     return elementOf(this.changeSync<Shifted<T>>([SHIFT], [HEAD]));
   }
@@ -194,11 +199,13 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
+    if (hasSurplus(arguments, 0)) return rejectSurplus('clear', arguments, 0);
     return this.write([CLEAR]);
   }
 
   /** Removes all elements and blocks until the change is in the log. */
   clearSync(): void {
+    if (hasSurplus(arguments, 0)) throw surplusError('clearSync', arguments, 0);
     this.writeSync([CLEAR]);
   }
 

@@ -1,5 +1,5 @@
 /** No public method may ignore an argument, and every method must still work as a callback. */
-import { EventEmitter } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -19,6 +19,8 @@ const nothing = (): void => {};
 /** Valid values for all the parameters of each method, up to its options. `Sync` variants are implied. */
 type Methods = Record<string, readonly unknown[]>;
 
+type Row = [object: object, methods: Methods];
+
 const each = (names: string, ...args: unknown[]): Methods =>
   Object.fromEntries(names.split(' ').map((name) => [name, args]));
 
@@ -30,7 +32,20 @@ const MAP: Methods = {
   ...{ getMany: [['a']], find: ['all', 1], setIfVersion: ['a', 1, 0], update: ['a', nothing] },
 };
 
-async function tableOf(tango: Tango): Promise<[object: object, methods: Methods][]> {
+/** Resolves to a job whose function runs until the log is closed. */
+async function runningJob(tango: Tango): Promise<object> {
+  const jobs = await tango.jobs('running');
+  await jobs.add(1);
+  return new Promise((resolve) => {
+    const run = (job: { signal: AbortSignal }): Promise<unknown> => {
+      resolve(job);
+      return once(job.signal, 'abort');
+    };
+    jobs.work(run).catch(nothing);
+  });
+}
+
+async function objectRows(tango: Tango): Promise<Row[]> {
   const indexes = { all: () => 1 };
   const [list, nodes, ledgers] = [
     await tango.list('list'),
@@ -57,6 +72,16 @@ async function tableOf(tango: Tango): Promise<[object: object, methods: Methods]
     ],
     [await tango.counter('counter'), { next: [], ...each('add increase', 1) }],
     [await tango.register('register'), { get: [], set: [1], compareAndSet: [undefined, 1] }],
+    [await tango.queue('queue'), each('peek values shift clear take')],
+    [
+      await tango.jobs('jobs'),
+      {
+        ...each('stats pause resume drain'),
+        ...each('add get delete runNow result', 'a'),
+        ...{ list: ['waiting'], limit: [{}], work: [nothing] },
+      },
+    ],
+    [await runningJob(tango), { ...each('finish'), ...each('retryIn fail progress', 1) }],
     [lock, each('acquire tryAcquire')],
     [await lock.acquire(), each('release')],
     [
@@ -76,6 +101,11 @@ async function tableOf(tango: Tango): Promise<[object: object, methods: Methods]
         append: [0, BYTES],
       },
     ],
+  ];
+}
+
+function connectionRows(tango: Tango): Row[] {
+  return [
     [
       tango.log,
       {
@@ -111,7 +141,7 @@ async function tableOf(tango: Tango): Promise<[object: object, methods: Methods]
 
 test('every method rejects options that it does not have, before it changes anything', async () => {
   const tango = await logs.open();
-  const table = await tableOf(tango);
+  const table = [...(await objectRows(tango)), ...connectionRows(tango)];
   const tail = await tango.sync();
   for (const [object, methods] of table) {
     for (const [method, args] of Object.entries(methods)) {
