@@ -16,7 +16,8 @@
  *                                                   ├─ its sync fails ──▶ SYNC_FAILED (final)
  *                                                   └─ the file was replaced ─▶ REPLACED (final)
  *
- * During open(), the owner takes the lock from JOURNAL, and returns it once the open has succeeded.
+ * During open(), the owner takes the lock from JOURNAL, and returns it once the open has succeeded. If the
+ * disk was too full for the opening batch, it leaves UNOPENED, and the journal writes that batch first.
  *
  * A shared store does not use this lock, and leaves it FREE. Its write lock is a kernel lock
  * (protocol.md#shared-store).
@@ -35,6 +36,7 @@ export const WriteLockState = {
   DROPPED: -2,
   SYNC_FAILED: -3,
   REPLACED: -4,
+  UNOPENED: -5,
 } as const;
 
 /** Indexes of the two words. */

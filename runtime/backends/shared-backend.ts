@@ -11,6 +11,7 @@ import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
 import type { DirectoryLock } from '../journal/directory-lock.ts';
 import type { Recovered } from '../journal/disk-store.ts';
+import { isFull } from '../journal/journal-folder.ts';
 import type { ProcessStats } from '../journal/process-files.ts';
 import { unflushedChangesError } from '../log/disk-error.ts';
 import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
@@ -101,8 +102,8 @@ class SharedDiskBackend extends MemoryBackend {
     await this.#migrationLock?.release();
     if (this.#log === undefined || !this.#acknowledgesEarly) return;
     if (sequencer.durableMark() >= sequencer.tail() && reason !== STORE_REPLACED) return;
-    const isFull = (failure as NodeJS.ErrnoException | undefined)?.code === 'ENOSPC';
-    throw unflushedChangesError(isFull ? DISK_FULL : reason || DISK_FAILED);
+    const lacksSpace = failure !== undefined && isFull(failure as Error);
+    throw unflushedChangesError(lacksSpace ? DISK_FULL : reason || DISK_FAILED);
   }
 
   get #acknowledgesEarly(): boolean {

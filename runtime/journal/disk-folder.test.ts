@@ -1,10 +1,10 @@
 import * as fs from 'node:fs';
-import { tmpdir } from 'node:os';
+import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DiskFolder, makeFolder, type SystemCalls } from './disk-folder.ts';
-import { writeFully } from './journal-folder.ts';
+import { isFull, writeFully } from './journal-folder.ts';
 
 const disk = suite('disk folder');
 
@@ -195,6 +195,7 @@ disk('ignores EINVAL when syncing a folder, but no other error', () => {
 disk('closes a descriptor once, and does not use it afterwards', () => {
   const { system, calls } = withCalls({});
   const file = new DiskFolder(path, system).create('log');
+  calls.length = 0;
   file.close();
   file.close();
   assert.is(calls.filter((name) => name === 'closeSync').length, 1);
@@ -219,6 +220,47 @@ disk('throws if a folder cannot be created', () => {
   const places = [join(path, 'file'), join(path, 'file', 'a')];
   if (process.platform === 'linux') places.push('/proc/a', '/proc/a/b');
   for (const place of places) assert.throws(() => makeFolder(place), /^E[A-Z]+: /);
+});
+
+disk('syncs the parents of a folder before it creates the first store there', () => {
+  const inner = join(path, 'a', 'b');
+  makeFolder(inner);
+  const [opened, synced]: string[][] = [[], []];
+  const { system } = withCalls({
+    openSync: (name, flags, mode) => {
+      // A parent that cannot be read is skipped.
+      if (name === tmpdir()) throw systemError('EACCES');
+      opened.push(String(name));
+      return fs.openSync(name, flags, mode);
+    },
+    fsyncSync: () => void synced.push(opened[opened.length - 1]),
+  });
+  const folder = new DiskFolder(inner, system);
+  folder.create('log').close();
+  assert.equal(synced.splice(0).slice(0, 2), [join(path, 'a'), path]);
+  folder.create('log.new').close();
+  assert.equal(synced, []);
+});
+
+disk("gives a new file the owner and mode of the folder's store", () => {
+  const folder = new DiskFolder(path);
+  folder.create('log').close();
+  if (process.getuid?.() === 0) fs.chownSync(join(path, 'log'), 1234, 5678);
+  const ownership = (name: string): number[] => {
+    const { uid, gid, mode } = fs.statSync(join(path, name));
+    return [uid, gid, mode];
+  };
+  for (const mode of [0o600, 0o640, 0o666]) {
+    fs.chmodSync(join(path, 'log'), mode);
+    folder.create('log.new').close();
+    assert.equal(ownership('log.new'), ownership('log'));
+  }
+});
+
+disk('recognizes a quota by its number, for which Node 20 has no code', () => {
+  const errno = -constants.errno.EDQUOT;
+  assert.ok(isFull(Object.assign(systemError('UNKNOWN'), { errno })));
+  assert.not(isFull(Object.assign(systemError('EIO'), { errno: -constants.errno.EIO })));
 });
 
 disk.run();

@@ -22,6 +22,7 @@ export type SystemCalls = Pick<typeof fs, `${Call | 'ftruncate' | 'write'}Sync`>
 
 /** Node rejects reads and writes of 2 GiB or more. */
 const CALL_BYTES_MAX = 2 ** 30;
+const UNSYNCABLE_CODES = ['EACCES', 'EPERM', 'EROFS', 'ENOTSUP', 'ENOSYS', 'EBADF'];
 /** See fileCheck(). */
 const CHECKS_PER_STAT = 64;
 
@@ -44,9 +45,13 @@ export class DiskFolder implements JournalFolder {
     return unlessMissing(() => this.#open(name, flags));
   }
 
-  /** If the folder has a store, the new file gets the owner and mode of that store's file. */
+  /**
+   * If the folder has a store, the new file gets the owner and mode of that store's file. Otherwise the
+   * folder may be new, so its own path is made durable first.
+   */
   create(name: string): JournalFile {
     const store = unlessMissing(() => fs.statSync(join(this.#path, STORE_NAME)));
+    if (store === undefined) this.#syncParents();
     // Unlink instead of truncating, which would follow symlinks and affect others that have the file open.
     this.remove(name);
     // Start private: a descriptor that another user opens now would still work after the mode is set.
@@ -72,9 +77,26 @@ export class DiskFolder implements JournalFolder {
   }
 
   sync(): void {
+    this.#syncFolder(this.#path);
+  }
+
+  /** Syncs every parent, because any of them may have been created just now, also by another process. */
+  #syncParents(): void {
+    for (let path = this.#path; path !== dirname(path); ) {
+      path = dirname(path);
+      try {
+        this.#syncFolder(path);
+      } catch (error) {
+        // A parent may be unreadable, or on a read-only file system. This process has not created it then.
+        if (!UNSYNCABLE_CODES.includes(codeOf(error) ?? '')) throw error;
+      }
+    }
+  }
+
+  #syncFolder(path: string): void {
     // Windows cannot open a directory for syncing, and its file system journals directory changes itself.
     if (this.#platform === 'win32') return;
-    const folder = this.#system.openSync(this.#path, 'r');
+    const folder = this.#system.openSync(path, 'r');
     try {
       this.#system.fsyncSync(folder);
     } catch (error) {
@@ -305,6 +327,12 @@ export function isSameFile(path: string, { dev, ino }: FileIdentity): boolean {
     if (isWindows && codeOf(error) === 'EPERM') return false;
     throw error;
   }
+}
+
+/** Returns true if `path` is a symbolic link, or one of several hard links to a file. */
+export function isLink(path: string): boolean {
+  const stats = unlessMissing(() => fs.lstatSync(path));
+  return stats !== undefined && (stats.isSymbolicLink() || stats.nlink > 1);
 }
 
 export function unlessMissing<T>(call: () => T): T | undefined {

@@ -12,26 +12,23 @@
  */
 
 import { randomInt } from 'node:crypto';
+import { join } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
+import { DISK_FULL } from '../../actors/sequencer.ts';
 import { checkSignal, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
-import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { performance } from '../../shared-memory/real-time.ts';
+import { isDiskFullError } from '../log/disk-error.ts';
 import { untilRejected, untilTrimsDurable } from '../log/durable-results.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { checkOpenOptions } from '../options/open-options.ts';
-import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './batch.ts';
-import { BatchWriter } from './batch-writer.ts';
-import type { FileIdentity } from './disk-folder.ts';
+import { beginAppends } from './begin-appends.ts';
+import { type FileIdentity, isLink } from './disk-folder.ts';
 import { readFromStore } from './file-reader.ts';
-import { firstWindow } from './grant-windows.ts';
-import { HeaderMarks, Mark, writeMark } from './header-marks.ts';
-import type { JournalFile } from './journal-folder.ts';
-import { type JournalContents, JournalReader, syncRecovered } from './journal-reader.ts';
-import { JournalWriter } from './journal-writer.ts';
+import { type JournalContents, JournalReader } from './journal-reader.ts';
 import { checkNotMoved } from './moved-store.ts';
 import {
   acquireDirectory,
@@ -49,14 +46,7 @@ import {
   type StoreFile,
 } from './store-file.ts';
 import { StoreRewriter } from './store-rewriter.ts';
-import {
-  grownSizes,
-  ID_END,
-  limitOf,
-  type StoreShape,
-  shapeOf,
-  upgradeFormat,
-} from './store-shape.ts';
+import { grownSizes, ID_END, limitOf, type StoreShape, shapeOf } from './store-shape.ts';
 import { openWindow } from './window.ts';
 
 /**
@@ -202,11 +192,22 @@ export class DiskStore {
     }
   }
 
-  /** Commits, and passes the file's write lock to the journal. */
+  /**
+   * Commits, and passes the file's write lock to the journal. A full copy-on-write disk rejects even
+   * overwrites. An existing store then opens for reading, and the journal commits once there is space.
+   */
   async startJournal(link: MailboxLink): Promise<void> {
     const { client } = link;
-    this.commit(client.memory);
-    client.memory.writeLock.transfer(client.incarnation, WriteLockState.JOURNAL);
+    const { sequencer, writeLock } = client.memory;
+    try {
+      this.commit(client.memory);
+    } catch (error) {
+      if (this.#isTemporary || !isDiskFullError(error)) throw error;
+      sequencer.setRejectReason(DISK_FULL);
+      writeLock.transfer(client.incarnation, WriteLockState.UNOPENED);
+      return;
+    }
+    writeLock.transfer(client.incarnation, WriteLockState.JOURNAL);
     // The journal must open the file before open() resolves, since the process may then drop privileges. A
     // reply to any request shows that it has done so.
     let hasAnswered = false;
@@ -239,6 +240,12 @@ export class DiskStore {
   #grow({ file, shape }: StoreFile, options: LogOptions): void {
     const sizes = grownSizes(shape, options);
     if (sizes === undefined) return;
+    // A new file would replace only this name, and leave the other names with a stale store.
+    if (isLink(join(this.#directory.path, STORE_NAME))) {
+      if (sizes.entryBytesMax === shape.entryBytesMax) return;
+      const range = `${shape.entryBytesMax}, the value recorded in the store, while its file is a link`;
+      throw invalid('entryBytesMax', sizes.entryBytesMax, range);
+    }
     const larger = this.#createTemporary(shapeOf(sizes, randomInt(ID_END)));
     try {
       const copy = new StoreRewriter(larger);
@@ -277,41 +284,4 @@ export function fillFrom(
   // granted until beginAppends().
   if (memory.sizes.isKept) memory.sequencer.raiseGrantLimit(tail);
   return contents;
-}
-
-/** Syncs the recovered state, upgrades the format, and enables grants. Call it AFTER fillFrom(). */
-export function beginAppends(
-  { file, shape }: StoreFile,
-  contents: JournalContents,
-  memory: LogMemory,
-): void {
-  const first = firstWindow(memory);
-  syncRecovered(file, shape, contents.end);
-  writeOpened(file, shape, contents, first);
-  // Upgrade AFTER the opening batch, so that a store whose disk is too full for that batch keeps its format.
-  // Every version can read the batch. Upgrade BEFORE any append.
-  upgradeFormat(file);
-  // The process that has missed a batch no longer has the store open.
-  if (new HeaderMarks(file, shape.id).load().get(Mark.MISSING) > 0)
-    writeMark(file, Mark.MISSING, 0);
-  memory.storeProgress?.raiseDurableBatch(contents.end.number + 1);
-  memory.journalStats[JournalStat.FILE_BYTES] = file.size();
-  memory.sequencer.raiseGrantLimit(memory.sequencer.tail() + first);
-}
-
-/**
- * Writes the opening batch, which records the previous run's grant window as junk and opens a new window of
- * `first` positions. It must be durable BEFORE any new position is granted (protocol.md#durable).
- */
-function writeOpened(
-  file: JournalFile,
-  shape: StoreShape,
-  { end, threads, window, mayHaveTrims }: JournalContents,
-  first: number,
-): void {
-  const batch = new BatchWriter(BATCH_HEADER_BYTES + RUN_BYTES);
-  batch.begin(BATCH_HEADER_BYTES + RUN_BYTES);
-  for (let i = 0; i < window; i++) batch.addAbsent(Absent.JUNK);
-  const head = { trimMark: end.trimMark, threads, window: first, hasNoTrims: !mayHaveTrims };
-  new JournalWriter(file, shape, end).write(batch, head);
 }

@@ -2,6 +2,7 @@
  * The journal's interface to the file system, so that tests can simulate a disk. All calls block. A call that
  * fails throws a system error with a `code`.
  */
+import { constants } from 'node:os';
 
 export interface JournalFile {
   size(): number;
@@ -38,8 +39,9 @@ export interface JournalFolder {
 }
 
 /** Returns true if a call failed only for lack of space: a full disk, a quota, or the file size limit. */
-export function isFull({ code = '' }: NodeJS.ErrnoException): boolean {
-  return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(code);
+export function isFull({ code = '', errno }: NodeJS.ErrnoException): boolean {
+  // Node 20 has no code for EDQUOT, and reports only its number.
+  return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(code) || errno === -constants.errno.EDQUOT;
 }
 
 /** Returns true if a sync failed. The contents of the disk are unknown after that. */

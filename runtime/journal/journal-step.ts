@@ -10,28 +10,23 @@ import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { FileCheck } from './disk-folder.ts';
 import { nextWindow } from './grant-windows.ts';
+import { GrowthLimit } from './growth-limit.ts';
 import { HeaderMarks } from './header-marks.ts';
-import { isFailedSync, isFull } from './journal-folder.ts';
 import { type JournalWriter, StoreReplaced } from './journal-writer.ts';
 import type { LogBatches } from './log-batches.ts';
 import { shrinkStep } from './shrinking.ts';
 
-/** How long the file system's free space is cached, unless the file's size changes. */
-const GROWTH_CACHE_MS = 100;
 /** The minimum interval between two writes of the file's durable mark. Each adds a block to the next sync. */
 const MARK_MS = 50;
 
 export class JournalStep {
   readonly writer: JournalWriter;
   readonly batches: LogBatches;
+  readonly growth: GrowthLimit;
   /** The grant window. It never shrinks, because that many positions may already have been granted. */
   window = 0;
   readonly #client: LogClient;
   readonly #isCurrentFile: FileCheck;
-  /** How many bytes the file could grow, with the time and the file size at which that was measured. */
-  #growth = { bytes: 0, atMs: 0, size: -1 };
-  /** The earliest time at which ensureReserve() retries after finding the disk full. */
-  #reserveRetryMs = 0;
   readonly #marks: HeaderMarks;
   /** The last batch and the time when markDurable() last wrote the mark. */
   #marked = { number: 0, ms: Number.NEGATIVE_INFINITY };
@@ -44,6 +39,7 @@ export class JournalStep {
   ) {
     this.#client = client;
     this.writer = writer;
+    this.growth = new GrowthLimit(writer.file, writer.segmentBytes);
     this.batches = batches;
     this.#isCurrentFile = isCurrentFile;
     this.#marks = new HeaderMarks(writer.file, client.memory.sharedFile.id);
@@ -131,23 +127,21 @@ export class JournalStep {
 
   /**
    * Grows the file if its free space is below the reserve, which lets deletions succeed on a full disk
-   * (docs/operations/durability.md#a-full-disk). Only the journal calls this.
+   * (docs/operations/durability.md#a-full-disk), or if it is at a quota, which may have been raised. Only the
+   * journal calls this. Adds at most one segment, and returns whether it did.
+   * @param extraBytes The space that must be free besides the reserve.
    */
-  ensureReserve(): void {
+  ensureReserve(extraBytes = 0): boolean {
     const { writer } = this;
     const client = this.#client;
-    if (writer.freeBytes(0) >= client.space.reserveBytes) return;
-    if (client.context.now() < this.#reserveRetryMs) return;
-    try {
-      client.outsideFlight(() => writer.segments.grow());
-      client.memory.journalStats[JournalStat.FILE_BYTES] = writer.bytes;
-    } catch (error) {
-      if (!isFull(error as Error) || isFailedSync(error)) throw error;
-      this.#reserveRetryMs = client.context.now() + GROWTH_CACHE_MS;
-      // The cached free space of the disk may be out of date.
-      this.#growth.size = -1;
-    }
+    const isEnough = writer.freeBytes(0) >= client.space.reserveBytes + extraBytes;
+    if (isEnough && !this.growth.isAtQuota) return false;
+    const hasGrown = client.outsideFlight(() =>
+      this.growth.tryGrow(writer.bytes, client.context.now(), () => writer.segments.grow()),
+    );
+    client.memory.journalStats[JournalStat.FILE_BYTES] = writer.bytes;
     this.publishFreeSpace();
+    return hasGrown;
   }
 
   /**
@@ -157,14 +151,11 @@ export class JournalStep {
   publishFreeSpace(): void {
     const { writer } = this;
     const client = this.#client;
-    const [atMs, size] = [client.context.now(), writer.bytes];
-    if (size !== this.#growth.size || atMs >= this.#growth.atMs + GROWTH_CACHE_MS) {
-      const { file } = writer;
-      const bytes = file.growthMax && client.outsideFlight(() => file.growthMax?.(size));
-      this.#growth = { bytes: bytes ?? Number.POSITIVE_INFINITY, atMs, size };
-    }
+    const growthBytes = client.outsideFlight(() =>
+      this.growth.bytes(writer.bytes, client.context.now()),
+    );
     const { sequencer, usage } = client.memory;
-    usage.setDiskFree(writer.freeBytes(this.#growth.bytes));
+    usage.setDiskFree(writer.freeBytes(growthBytes));
     // A trim that frees no segment counts as reclaimed, although only the next batch will record it.
     const trimMark = sequencer.trimMark();
     usage.setReclaimedTo(writer.segments.isFreedBy(trimMark) ? writer.trimMark : trimMark);

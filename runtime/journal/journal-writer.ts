@@ -82,6 +82,10 @@ export class JournalWriter {
     return this.#end.trimMark;
   }
 
+  get segmentBytes(): number {
+    return this.#shape.segmentBytes;
+  }
+
   /** The size of the file's header and segments. */
   get bytes(): number {
     return segmentOffset(this.segments.count, this.#shape.segmentBytes);

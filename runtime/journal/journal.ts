@@ -18,6 +18,7 @@ import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition } from '../log/chain.ts';
 import { Deferred } from '../log/deferred.ts';
 import type { LogClient } from '../log/log-client.ts';
+import { beginAppends } from './begin-appends.ts';
 import type { FileCheck } from './disk-folder.ts';
 import { isFailedSync, isFull, type JournalFolder } from './journal-folder.ts';
 import { JournalReader } from './journal-reader.ts';
@@ -50,7 +51,10 @@ const GRANT_MS_MAX = 100;
 /** A request is dropped after this many request timeouts. By then the client has sent it again. */
 const STALE_AFTER_TIMEOUTS = 3;
 
-/** A request is answered once its position, and the trim mark at the time of its arrival, are durable. */
+/**
+ * A request is answered once its position, and the trim mark at the time of its arrival, are durable. In
+ * JOURNAL_GROW, `position` is a number of bytes, and the answer comes when the file has stopped growing.
+ */
 interface Request extends RequestHead {
   readonly type: number;
   readonly trimMark: number;
@@ -102,7 +106,8 @@ export class Journal implements Actor {
   receive(message: Message): void {
     const { type, from, to, operation, tenant, epoch, position } = message;
     const isTrim = type === MessageType.JOURNAL_TRIM;
-    if (!isTrim && type !== MessageType.JOURNAL_SYNC) return this.#client.receive(message);
+    if (!isTrim && type !== MessageType.JOURNAL_SYNC && type !== MessageType.JOURNAL_GROW)
+      return this.#client.receive(message);
     if (isTrim) this.#trimmed.add(position);
     const { memory, context, times } = this.#client;
     const trimMark = memory.sequencer.trimMark();
@@ -241,16 +246,21 @@ export class Journal implements Actor {
   /** Writes the next batch and answers requests. Needs the write lock. Returns false if it found no work. */
   #serve(steps: JournalStep): boolean {
     const { sequencer, writeLock } = this.#client.memory;
+    const { growth } = steps;
+    const wantedBytes = this.#wantedBytes();
+    const hasGrown = wantedBytes > 0 && steps.ensureReserve(wantedBytes);
     const hasWritten = this.#writeNext(steps, false);
     // Publish BEFORE waking or answering threads, which use the value to decide whether changes fit.
     steps.publishFreeSpace();
     if (hasWritten) steps.announce();
     this.#seenMark = steps.writer.mark;
     sequencer.setRejectReason(0);
-    this.#answer(SlotOutcome.OK);
-    if (hasWritten) steps.ensureReserve();
+    this.#answer(SlotOutcome.OK, hasGrown);
+    if (hasWritten || growth.isAtQuota) steps.ensureReserve();
+    const nowMs = this.#client.context.now();
     steps.markDurable();
-    const shrinks = this.#shrinking.isDue(steps.writer.segments, this.#client.context.now());
+    const shrinks =
+      !hasGrown && this.#shrinking.isDue(steps.writer.segments, nowMs, growth.isAtQuota);
     if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;
     // Keep the lock if there is no spare segment, because callers would use the end of this segment, which is
@@ -260,7 +270,15 @@ export class Journal implements Actor {
       steps.handOver();
       writeLock.transfer(WriteLockState.JOURNAL, WriteLockState.FREE);
     }
-    return hasWritten || shrinks;
+    return hasWritten || hasGrown || shrinks;
+  }
+
+  /** Returns the most free space that a JOURNAL_GROW request asks for, or 0. */
+  #wantedBytes(): number {
+    let bytes = 0;
+    for (const { type, position } of this.#requests)
+      if (type === MessageType.JOURNAL_GROW) bytes = Math.max(bytes, position);
+    return bytes;
   }
 
   /** Runs one step of shrinking. Returns false if the disk was too full; the file must then be read again. */
@@ -289,6 +307,7 @@ export class Journal implements Actor {
     if (holder === WriteLockState.REPLACED) throw new StoreReplaced();
     if (holder === WriteLockState.SYNC_FAILED)
       throw new Error('a sync by another thread has failed');
+    if (holder === WriteLockState.UNOPENED) this.#client.outsideFlight(() => this.#beginAppends());
     if ((holder > 0 && mayWrite(holder)) || !writeLock.transfer(holder, WriteLockState.JOURNAL))
       return undefined;
     if (holder === WriteLockState.FREE) this.#steps?.takeOver();
@@ -297,13 +316,28 @@ export class Journal implements Actor {
     return this.#steps;
   }
 
-  /** Recovers the end of the store from its file, as after a crash. */
-  #recover(): JournalStep {
-    const client = this.#client;
+  #currentStore(): StoreFile {
     // Open the file only once, because the process may have dropped its privileges since.
     const store = (this.#store ??= openStore(this.#folder));
     if (store === undefined || !this.#isCurrentFile(store.file)) throw new StoreReplaced();
-    const { file, shape } = store;
+    return store;
+  }
+
+  /** Makes the writes for which open() found the disk too full. */
+  #beginAppends(): void {
+    const store = this.#currentStore();
+    // Overwrite one byte with itself FIRST, so that a retry on a full disk fails before it reads the file.
+    const byte = new Uint8Array(1);
+    store.file.read(byte, 0);
+    store.file.write(byte, 0);
+    const contents = new JournalReader(store.file, STORE_NAME, store.shape).scan();
+    beginAppends(store, contents, this.#client.memory);
+  }
+
+  /** Recovers the end of the store from its file, as after a crash. */
+  #recover(): JournalStep {
+    const client = this.#client;
+    const { file, shape } = this.#currentStore();
     const { end, window, mayHaveTrims } = new JournalReader(file, STORE_NAME, shape).read();
     if (mayHaveTrims) client.memory.sharedFile.recordTrims(end.number, end.mark);
     if (end.mark < client.memory.sequencer.durableMark()) throw new StoreReplaced();
@@ -341,10 +375,11 @@ export class Journal implements Actor {
   }
 
   /** Replies to the completed requests. If `outcome` is an error, replies to all requests with it. */
-  #answer(outcome: number): void {
+  #answer(outcome: number, isGrowing = false): void {
     const nowMs = this.#client.context.now();
     this.#requests = this.#requests.filter((request) => {
-      if (!this.#isDone(request) && outcome === SlotOutcome.OK) return nowMs < request.staleMs;
+      const isDone = request.type === MessageType.JOURNAL_GROW ? !isGrowing : this.#isDone(request);
+      if (!isDone && outcome === SlotOutcome.OK) return nowMs < request.staleMs;
       // The type of a reply is the type of its request plus 1.
       this.#client.context.send(this.#reply.replyTo(request, request.type + 1, outcome));
       return false;
@@ -362,6 +397,7 @@ export class Journal implements Actor {
     const { sequencer } = this.#client.memory;
     if (isFull(error as Error) && !isFailedSync(error)) {
       // Requests stay pending. Their entries are written once space is available.
+      this.#steps?.growth.onFull(this.#steps.writer.bytes);
       this.#steps?.publishFreeSpace();
       sequencer.setRejectReason(DISK_FULL);
       return this.#pollIn(FULL_PAUSE_MS);

@@ -151,7 +151,11 @@ export class Segments {
 
   /** Adds a free segment to the file. If it throws, the number of segments is unchanged. */
   grow(): void {
-    writeZeros(this.#file, segmentOffset(this.#count, this.#bytes), this.#bytes);
+    const start = segmentOffset(this.#count, this.#bytes);
+    // Write FIRST where an earlier attempt ran out of space, so that a retry on a full disk fails at once.
+    const present = Math.max(0, Math.min(this.#file.size() - start, this.#bytes));
+    writeZeros(this.#file, start + present, this.#bytes - present);
+    writeZeros(this.#file, start, present);
     // Sync BEFORE any batch records the new segment count.
     this.#file.sync();
     this.#count++;

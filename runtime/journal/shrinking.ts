@@ -63,13 +63,19 @@ export class ShrinkSchedule {
   isInProgress = false;
   #delayMs = DELAY_MS_MIN;
   #hasFailed = false;
-  /** The time since which the file has been worth shrinking, or undefined if it is not. */
-  #sinceMs: number | undefined;
+  /**
+   * The time since which the file has been worth shrinking, or undefined if it is not. A file that is opened
+   * in that state shrinks at once, because no process may live as long as the delay.
+   */
+  #sinceMs: number | undefined = Number.NEGATIVE_INFINITY;
   /** If the file regrows to this many segments, the last shrink was premature. */
   #regrownCount = Number.POSITIVE_INFINITY;
 
-  /** Call at each step of the journal, or round of the keeper. Returns whether to call shrinkStep(). */
-  isDue(segments: SegmentCounts, nowMs: number): boolean {
+  /**
+   * Call at each step of the journal, or round of the keeper. Returns whether to call shrinkStep().
+   * @param isAtQuota See GrowthLimit. The file then keeps its size unless it is nearly empty.
+   */
+  isDue(segments: SegmentCounts, nowMs: number, isAtQuota = false): boolean {
     if (this.isInProgress) return true;
     if (segments.count >= this.#regrownCount) {
       this.#regrownCount = Number.POSITIVE_INFINITY;
@@ -78,6 +84,7 @@ export class ShrinkSchedule {
     this.#sinceMs = isWorthShrinking(segments) ? (this.#sinceMs ?? nowMs) : undefined;
     if (this.#sinceMs === undefined) return false;
     const isUrgent = segments.usedCount < NEARLY_EMPTY_SHARE * segments.count && !this.#hasFailed;
+    if (isAtQuota && !isUrgent) return false;
     this.isInProgress = nowMs - this.#sinceMs >= (isUrgent ? DELAY_MS_MIN : this.#delayMs);
     return this.isInProgress;
   }

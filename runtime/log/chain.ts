@@ -331,11 +331,14 @@ function rebuildTargetsOf(map: ProjectionMap, chain: readonly UnitId[]): Set<Uni
  * Trims the positions below `end` on every replica. `end` must not exceed the tail. Positions at or above
  * `lowestHold()` are retained. If other processes share the log, the gateway performs the trim in every
  * process.
+ * @param replacedBelow The entries that replace the trimmed ones lie below this position. On a full disk,
+ *   later entries may become durable only through this trim.
  */
 export function* trimPrefix(
   client: LogAccess,
   end: Position,
   lowestHold?: () => Position,
+  replacedBelow = client.tail(),
 ): Procedure<void> {
   const { sequencer } = client.memory;
   if (client.gateway !== undefined) {
@@ -344,7 +347,7 @@ export function* trimPrefix(
     return;
   }
   // The checkpoint that replaces the trimmed entries must be durable first (protocol.md#durable).
-  if (end > sequencer.trimMark()) yield* untilDurable(client, client.tail());
+  if (end > sequencer.trimMark()) yield* untilDurable(client, replacedBelow);
   // Read the holds AFTER waiting for the disk, so that a hold taken during the wait is respected.
   const position = Math.min(end, lowestHold?.() ?? end);
   sequencer.raiseTrimMark(position);

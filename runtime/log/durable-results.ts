@@ -94,6 +94,20 @@ export function* persistTrim(client: LogAccess, position: Position): Procedure<v
     checkJournal(client);
 }
 
+/**
+ * Has the journal allocate `bytes` in the file. Afterwards, the log's free space shows whether they fit under
+ * a quota, which only growing the file reveals. Entries that were accepted but do not fit would block all
+ * later changes, even deletions. A shared store accepts only what it has written, and skips this step.
+ */
+export function* allocateOnDisk(client: LogAccess, bytes: number): Procedure<void> {
+  const { sequencer, capabilities } = client.memory;
+  if (!capabilities.hasDurableMark || !capabilities.appendsLocally) return;
+  while (sequencer.rejectReason() === 0) {
+    if (yield* requestFromJournal(client, MessageType.JOURNAL_GROW, bytes)) return;
+    checkJournal(client);
+  }
+}
+
 /** Wakes the journal, which otherwise only polls. Returns once it has written, or the request times out. */
 export function* wakeJournal(client: LogAccess): Procedure<void> {
   yield* send(client, MessageType.JOURNAL_SYNC, client.memory.sequencer.durableMark() + 1);

@@ -4,7 +4,7 @@
  * more the store can hold.
  */
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
-import { isFailedSync, isFull } from '../journal/journal-folder.ts';
+import { GrowthLimit } from '../journal/growth-limit.ts';
 import { type JournalWriter, StoreReplaced } from '../journal/journal-writer.ts';
 import { ShrinkSchedule } from '../journal/shrinking.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -20,6 +20,7 @@ export class StoreSpace {
   readonly #client: LogClient;
   readonly #gateway: StoreGateway;
   readonly #access: StoreAccess;
+  readonly #growth: GrowthLimit;
   readonly #shrinking = new ShrinkSchedule();
   /** The segments in use, and a description of the state of the store for which they were listed. */
   #listed: { readonly writer: JournalWriter; readonly state: string } | undefined;
@@ -30,6 +31,7 @@ export class StoreSpace {
     this.#client = client;
     this.#gateway = gateway;
     this.#access = access;
+    this.#growth = new GrowthLimit(access.store.file, access.store.shape.segmentBytes);
   }
 
   /** Call it AFTER following the file. Throws system errors, except for a full disk. */
@@ -45,10 +47,10 @@ export class StoreSpace {
     const isIdle = cursor.last.number === this.#measured.number && this.#listed === before;
     if (!isIdle || nowMs >= this.#measured.ms + IDLE_MEASURE_MS) {
       this.#measured = { number: cursor.last.number, ms: nowMs };
-      this.#publishFreeSpace(this.#grow(writer));
+      this.#publishFreeSpace(this.#grow(writer, nowMs), nowMs);
       this.#client.memory.usage.setReclaimedTo(reclaimedTo);
     }
-    if (this.#shrinking.isDue(writer.segments, nowMs)) this.#shrink();
+    if (this.#shrinking.isDue(writer.segments, nowMs, this.#growth.isAtQuota)) this.#shrink();
   }
 
   /** Returns a writer that lists the segments in use, or undefined if they changed during the listing. */
@@ -68,23 +70,24 @@ export class StoreSpace {
     return writer.continued(this.#listed.writer);
   }
 
-  /** Adds a segment if less than half a segment, or less than the reserve for deletions, is free. */
-  #grow(writer: JournalWriter): JournalWriter {
-    const { segmentBytes } = this.#access.store.shape;
-    if (writer.freeBytes(0) >= Math.max(segmentBytes / 2, this.#client.space.reserveBytes))
+  /**
+   * Adds a segment if the free space is less than half a segment, the reserve for deletions, or the largest
+   * entry. At a quota, it tries regardless, because the quota may have been raised.
+   */
+  #grow(writer: JournalWriter, nowMs: number): JournalWriter {
+    const { segmentBytes, entryBytesMax } = this.#access.store.shape;
+    const wanted = Math.max(segmentBytes / 2, this.#client.space.reserveBytes, entryBytesMax);
+    if (writer.freeBytes(0) >= wanted && !this.#growth.isAtQuota) return writer;
+    const { bytes } = writer;
+    if (!this.#growth.tryGrow(bytes, nowMs, () => this.#access.growTo(bytes + segmentBytes)))
       return writer;
-    try {
-      this.#access.growTo(writer.bytes + segmentBytes);
-    } catch (error) {
-      if (!isFull(error as Error) || isFailedSync(error)) throw error;
-    }
     this.#listed = undefined;
     return this.#segments() ?? writer;
   }
 
-  #publishFreeSpace(writer: JournalWriter): void {
+  #publishFreeSpace(writer: JournalWriter, nowMs: number): void {
     const { usage, storeProgress, journalStats } = this.#client.memory;
-    const growthBytes = writer.file.growthMax?.(writer.bytes) ?? Number.POSITIVE_INFINITY;
+    const growthBytes = this.#growth.bytes(writer.bytes, nowMs);
     journalStats[JournalStat.FILE_BYTES] = writer.bytes;
     usage.setDiskFree(writer.freeBytes(growthBytes));
     storeProgress?.setDiskFreeTotal(usage.total());

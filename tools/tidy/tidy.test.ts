@@ -76,6 +76,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Stores a journal in files.
   'runtime/journal/disk-folder.ts',
   'runtime/journal/disk-store.ts',
+  'runtime/journal/file-ownership.ts',
   'runtime/journal/read-only-store.ts',
   'runtime/journal/store-directory.ts',
   // Open, watch and list the files of a shared store. The protocol reaches them through StoreAccess.

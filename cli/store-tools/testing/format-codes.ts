@@ -143,6 +143,7 @@ jobs operation 35: 5
 jobs operation 36: 2
 jobs state lengths: 12 6 10 6
 jobs timing length: 6
+marks without a checkpoint: 1 9007199254740991
 etcd begin fields: revision position batches format
 jobs operation 27: 5
 `;

@@ -12,6 +12,7 @@ const JOURNAL = 'runtime/journal/journal';
 const CALLER = 'runtime/journal/caller-step';
 const LOST =
   /the store is damaged|acknowledged entries survive|given twice|does not come back|a healthy disk/;
+const BEGIN = 'runtime/journal/begin-appends';
 const STORE = 'runtime/journal/disk-store';
 const WINDOW = 'runtime/journal/window';
 const FILE_READER = 'runtime/journal/file-reader';
@@ -65,34 +66,31 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   {
     what: 'a prefix is trimmed before its replacement is durable',
     file: 'runtime/log/chain',
-    edits: [['yield* untilDurable(client, client.tail());', ';']],
+    edits: [['yield* untilDurable(client, replacedBelow);', ';']],
     seenBy: [SIMULATION, /the replacement of a trimmed prefix survives/],
   },
   {
     what: 'the next process reuses positions that were granted but not written',
     file: STORE,
-    edits: [
-      ['contents, contents.window);', 'contents, 0);'],
-      ['i < window;', 'false;'],
-    ],
+    edits: [['contents, contents.window);', 'contents, 0);']],
     seenBy: [SIMULATION, /no position is given twice/],
   },
   {
     what: 'positions are granted before the grant window is durable',
-    file: STORE,
-    edits: [['writeOpened(file, shape, contents, first);', '']],
+    file: BEGIN,
+    edits: [['writeOpened(file, shape, { ...contents, window: junk }, first);', '']],
     seenBy: [SIMULATION, /no position is given twice/],
   },
   {
     what: 'entries are appended to a store that still has an earlier format',
-    file: STORE,
+    file: BEGIN,
     edits: [['upgradeFormat(file);', '']],
     seenBy: ['tango-objects/testing/disk/refused-open', /earlier versions refuse it/],
   },
   {
     what: 'a store is written before the open is certain',
     file: STORE,
-    edits: [['const tail = memory', 'upgradeFormat(store.file); const tail = memory']],
+    edits: [['const tail = memory', 'beginAppends(store, contents, memory); const tail = memory']],
     seenBy: ['tango-objects/testing/disk/refused-open', /aborted while threads start/],
   },
   {

@@ -23,7 +23,7 @@ import { concatPieces } from '../base/object-state.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
 import { lowestReferenceIn } from '../playback/checkpoints-in-log.ts';
 import type { Playback } from '../playback/playback.ts';
-import { type Position, type Procedure, TimeSlice } from '../records/log.ts';
+import { allocateOnDisk, type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { type BatchRecord, type Mark, type ObjectId, RecordKind } from '../records/record.ts';
 import { abortedFrom } from './aborted-range.ts';
 import { type CheckpointTurns, overtakenError } from './checkpoint-turns.ts';
@@ -95,7 +95,7 @@ export class CheckpointRun {
     const summary = yield* abortedFrom(client, playback, { limit: held, covered, limitBefore });
     const offeredSizes = Array.from(offered.values(), ({ bytes }) => bytes);
     this.#publishSize([...encoder.sizes, ...offeredSizes], mark.usage);
-    this.#checkSpace(appender.footprintOf(encoder.sizes));
+    yield* this.#checkSpace(appender.footprintOf(encoder.sizes));
     // Give up if another thread has taken over, since it writes the same states.
     const writer = client.memory.views.owner(AdvisoryLock.CHECKPOINT);
     if (writer !== client.incarnation) throw overtakenError(covered);
@@ -212,8 +212,12 @@ export class CheckpointRun {
   }
 
   /** Throws if the states do not fit. Appending some of them would use space that the next attempt needs. */
-  #checkSpace(needed: number): void {
-    const { space, memory } = this.#context.client;
+  *#checkSpace(needed: number): Procedure<void> {
+    const { client } = this.#context;
+    const { space, memory } = client;
+    // The file always has the reserve allocated.
+    if (needed > space.reserveBytes / 2 && needed <= space.free())
+      yield* allocateOnDisk(client, needed);
     const free = Math.floor(space.free());
     if (needed <= free) return;
     const [code, place] = memory.sizes.hasWindow

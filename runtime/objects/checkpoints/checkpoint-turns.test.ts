@@ -83,4 +83,13 @@ turns('a turn ends when its checkpoint is written', () => {
   assert.not(all.turns.isHeldByOtherProcess);
 });
 
+turns('a turn ends when its writer abandons the checkpoint', () => {
+  const all = fixture();
+  all.turns.onMark(OTHER, 10);
+  all.turns.onAbandoned(THIRD);
+  assert.ok(all.turns.isHeldByOtherProcess);
+  all.turns.onAbandoned(OTHER);
+  assert.not(all.turns.isHeldByOtherProcess);
+});
+
 turns.run();

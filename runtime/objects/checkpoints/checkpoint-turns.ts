@@ -21,7 +21,7 @@ export class CheckpointTurns {
   readonly #appender: RecordAppender;
   /**
    * The turn is the right to write the next checkpoint. It belongs to `writer`, and ends when the checkpoint
-   * for `covered` is played, or at `endMs` if no heartbeat extends it.
+   * for `covered` is played or abandoned, or at `endMs` if no heartbeat extends it.
    */
   #turn: { writer: number; covered: Position; endMs: number } | undefined;
 
@@ -46,6 +46,24 @@ export class CheckpointTurns {
   onHeartbeat(writer: number): void {
     const { context, times } = this.#client;
     if (this.#turn?.writer === writer) this.#turn.endMs = context.now() + times.sessionTimeoutMs;
+  }
+
+  /** Called when the mark has been played with which `writer` abandons its checkpoint. */
+  onAbandoned(writer: number): void {
+    if (this.#turn?.writer === writer) this.#turn = undefined;
+  }
+
+  /** Call when a checkpoint of this thread has ended. If it has failed, other processes need not wait. */
+  release(): void {
+    const client = this.#client;
+    if (client.memory.processes === undefined || this.#turn?.writer !== client.incarnation) return;
+    this.#turn = undefined;
+    const mark = { kind: RecordKind.MARK, number: OtherMark.ABANDONED };
+    // If the append fails too, the turn expires.
+    client.run(this.#appender.append([mark], [CHECKPOINTS_ID]), {
+      done: () => {},
+      failed: () => {},
+    });
   }
 
   /** Called when a checkpoint record has been played. */

@@ -47,7 +47,7 @@ export class Checkpointer {
   readonly #tools: CheckpointTools;
   /** The checkpoint that this thread is writing. */
   #run: CheckpointRun | undefined;
-  /** The number of this thread's last mark. Checkpoint marks are numbered above all OtherMark values. */
+  /** The number of this thread's last mark. Checkpoint marks are numbered from 2. */
   #markNumber: number = OtherMark.STILL_WRITING;
   /** Whether a checkpoint or a measurement is using the encoder. */
   #isEncoding = false;
@@ -89,6 +89,7 @@ export class Checkpointer {
   onMark(mark: Mark, writer: number, position: Position): void {
     const { client } = this.#context;
     if (mark.number === OtherMark.STILL_WRITING) return this.turns.onHeartbeat(writer);
+    if (mark.number === OtherMark.ABANDONED) return this.turns.onAbandoned(writer);
     if (isOfCheckpoint(mark)) this.turns.onMark(writer, position);
     if (writer === client.incarnation) {
       this.#run?.onMark(mark);
@@ -108,7 +109,7 @@ export class Checkpointer {
    */
   *checkpoint(): Procedure<Position> {
     for (let attempt = 1; ; attempt++) {
-      while (!this.#tryAcquire()) yield* pause(POLL_MS);
+      yield* this.#acquire();
       try {
         return yield* this.#withHeartbeat(this.#write(true));
       } catch (error) {
@@ -124,10 +125,7 @@ export class Checkpointer {
   /** Waits until no checkpoint is in progress, and plays the records of the checkpoints that were. */
   *waitUntilIdle(): Procedure<void> {
     const { client, playback } = this.#context;
-    while (!this.#tryAcquire()) {
-      yield* pause(POLL_MS);
-      yield* playback.playTo(client.tail());
-    }
+    yield* this.#acquire();
     this.#release();
     yield* playback.playTo(client.tail());
   }
@@ -149,6 +147,7 @@ export class Checkpointer {
    */
   *tryWrite(isDue: () => boolean, { relocates = true, takesOver = false }): Procedure<void> {
     const { client, playback } = this.#context;
+    if (this.turns.isHeldByOtherProcess) yield* playback.playTo(client.tail());
     if (!this.#tryAcquire(takesOver)) return;
     try {
       // Another thread may have just written a checkpoint.
@@ -232,6 +231,15 @@ export class Checkpointer {
     return (yield* unlessCancelled(procedure, beat)) as T;
   }
 
+  /** Waits for the checkpoint in progress. Only playback shows when another process has finished one. */
+  *#acquire(): Procedure<void> {
+    const { client, playback } = this.#context;
+    while (!this.#tryAcquire()) {
+      yield* pause(POLL_MS);
+      yield* playback.playTo(client.tail());
+    }
+  }
+
   /** Acquires the encoder and the checkpoint lock. Returns false if either is in use. */
   #tryAcquire(takesOver = false): boolean {
     this.#isEncoderWanted = this.#isEncoding;
@@ -246,6 +254,7 @@ export class Checkpointer {
   #release(): void {
     const { client } = this.#context;
     this.#run?.end();
+    this.turns.release();
     this.#run = undefined;
     this.#tools.encoder.clear();
     this.#isEncoding = false;

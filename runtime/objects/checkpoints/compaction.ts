@@ -14,7 +14,8 @@
  * Checkpoints and trims happen earlier if the log nears its size limit or the disk fills up, in which case
  * less than `historyBytes` is retained. Checkpoints are exempt from the size limit, and changes must leave
  * space for the next one. Changes wait only if they have outrun the checkpoints, or if a hold prevents
- * trimming (backpressure.ts).
+ * trimming (backpressure.ts). They also wait for a checkpoint that is already due when a thread starts:
+ * otherwise a program that always exits soon after its first change would never finish one.
  */
 
 import { nominalBytes } from '../../../actors/log-memory.ts';
@@ -75,6 +76,8 @@ export class Compaction {
   readonly #writer: WriterWatch;
   readonly #otherWriters: OtherWriters;
   #isRunning = false;
+  #hasChecked = false;
+  #isOverdue = false;
   /**
    * Set when a checkpoint of a shared store has been played. Another process may have written it, so this
    * process has to advance its own state start, while the checkpoint is still in memory and cheap to read.
@@ -111,6 +114,22 @@ export class Compaction {
   /** Whether run() is in progress in this thread. */
   get isRunning(): boolean {
     return this.#isRunning;
+  }
+
+  /** Whether a checkpoint was due at this thread's first check, and run() has not dealt with it yet. */
+  isOverdue(): boolean {
+    if (!this.#hasChecked) this.#isOverdue = this.isOn && this.#isCheckpointDue();
+    this.#hasChecked = true;
+    return this.#isOverdue;
+  }
+
+  /** Waits until no checkpoint is overdue, or the disk rejects writes. */
+  *catchUp(): Procedure<void> {
+    const { client } = this.#context;
+    if (!this.#isOverdue) return;
+    // A failed checkpoint does not concern the change that waits.
+    client.run(this.run(), { done: () => {}, failed: () => {} });
+    yield* untilRejected(client, () => !this.#isOverdue);
   }
 
   /** Whether this thread is compacting, encoding states for another thread, or rebasing a view. */
@@ -163,6 +182,7 @@ export class Compaction {
     if (requests.isDue) return true;
     if (!checks) return false;
     return (
+      this.isOverdue() ||
       (this.#isStateStartDue && !this.#otherWriters.areActive) ||
       this.#isTrimDue() ||
       this.#isCheckpointDue() ||
@@ -185,7 +205,9 @@ export class Compaction {
     if (mayRetry) [this.#retryAt, this.#failedAt] = [0, undefined];
     const hasBecomeIdle = this.#tables.maintain();
     const haveOthersStopped = this.#otherWriters.maintain();
-    if (hasPinMoved || hasChanged || mayRetry || hasBecomeIdle || haveOthersStopped)
+    // The disk can fill up although this thread appends nothing.
+    const lacksSpace = client.space.free() < client.space.reserveBytes;
+    if (hasPinMoved || hasChanged || mayRetry || lacksSpace || hasBecomeIdle || haveOthersStopped)
       this.checksAgainAt = { bytes: 0, appends: 0 };
   }
 
@@ -209,6 +231,7 @@ export class Compaction {
       if (client.counters.get(Counter.CHECKPOINTS) !== written) yield* this.#afterCheckpoint();
     } finally {
       this.#isRunning = false;
+      this.#isOverdue = false;
     }
   }
 

@@ -40,7 +40,7 @@ const BULK_REMOVAL_SHARE = 1 / 8;
 
 interface QuotaContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
-  readonly compaction: Pick<Compaction, 'isOn' | 'backpressure'>;
+  readonly compaction: Pick<Compaction, 'isOn' | 'backpressure' | 'isOverdue' | 'catchUp'>;
   readonly hosted: { healthy(object: ObjectId): ObjectPlayer | undefined };
   /** Returns the time against which entries expire. */
   now(): number;
@@ -69,10 +69,13 @@ export class DataQuota {
     this.#context = context;
   }
 
-  /** Whether the quota or the log's capacity is so near that changes of `bytes` must pass rejectionsOf(). */
+  /**
+   * Whether changes of `bytes` must pass rejectionsOf(), because the quota or the log's capacity is near, or
+   * a checkpoint is overdue.
+   */
   isNear(bytes: number): boolean {
     const { client, compaction } = this.#context;
-    if (compaction.backpressure.lacksSpace(bytes)) return true;
+    if (compaction.backpressure.lacksSpace(bytes) || compaction.isOverdue()) return true;
     if (!compaction.isOn) return false;
     const [data, max] = [client.memory.usage.data(), dataBytesMax(client)];
     return data.bytes + bytes > NEAR_SHARE * max || data.bytes + data.untrackedBytes + bytes > max;
@@ -86,6 +89,7 @@ export class DataQuota {
   /** Waits until the log has space for the changes of one entry. Returns each rejected change's error. */
   *rejectionsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
     const { client, compaction } = this.#context;
+    yield* compaction.catchUp();
     let growths = yield* this.#growthsOf(changes);
     // Estimate again, because the views may have changed during the expiry or the measurement.
     if (compaction.isOn && (yield* this.#tryImproveEstimate(growths)))

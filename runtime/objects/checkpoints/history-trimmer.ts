@@ -3,7 +3,7 @@ import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import type { CheckpointTable, PositionedSummary } from '../base/checkpoint-table.ts';
 import { KnownCheckpoints, newestCheckpoint } from '../playback/checkpoints-in-log.ts';
 import { damagedPosition } from '../records/entry-loader.ts';
-import { type Position, type Procedure, trimPrefix } from '../records/log.ts';
+import { durableTail, type Position, type Procedure, trimPrefix } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 import { replacedBy, replacedTo } from './replaced-range.ts';
 import type { CheckpointContext } from './state-encoder.ts';
@@ -45,6 +45,11 @@ export class HistoryTrimmer {
     const isForced = isTooLong(trimMark);
     if (client.space.used() < this.#historyBytes && !isForced) return;
     const { needed, isComplete } = this.#neededForHistory(yield* this.#table(), trimMark);
+    // The record of the newest checkpoint may itself be waiting for the space that this trim frees.
+    const { sequencer } = client.memory;
+    const isWaiting = ({ position }: PositionedSummary): boolean =>
+      sequencer.rejectReason() !== 0 && position >= durableTail(client);
+    while (needed.length > 0 && isWaiting(needed[needed.length - 1])) needed.pop();
     if (!isComplete && !isForced) return;
     for (const [i, checkpoint] of needed.entries()) {
       const isNewest = i === needed.length - 1;
@@ -52,7 +57,8 @@ export class HistoryTrimmer {
       if (Math.min(checkpoint.limit, lowestHold()) <= trimMark && !isForced) return;
       const replaced = yield* this.#replacedBy(checkpoint);
       const unpinnedTo = isForced ? 0 : checkpoint.covered;
-      if (isNewest || !isTooLong(replaced)) return yield* this.#trimTo(replaced, unpinnedTo);
+      if (isNewest || !isTooLong(replaced))
+        return yield* this.#trimTo(replaced, unpinnedTo, checkpoint.position + 1);
     }
   }
 
@@ -91,13 +97,17 @@ export class HistoryTrimmer {
 
   /**
    * Trims below `position`. Stops at the lowest hold. Trims nothing if a pin below `unpinnedTo` appears while
-   * the trim waits for the disk.
+   * the trim waits for the disk. See trimPrefix() for `replacedBelow`.
    */
-  *#trimTo(position: Position, unpinnedTo: Position = 0): Procedure<void> {
+  *#trimTo(
+    position: Position,
+    unpinnedTo: Position = 0,
+    replacedBelow?: Position,
+  ): Procedure<void> {
     const { client, lowestHold } = this.#context;
     if (Math.min(position, lowestHold()) <= client.memory.sequencer.trimMark()) return;
     const lowestNeeded = (): Position => (this.lowestPin() < unpinnedTo ? 0 : lowestHold());
-    yield* trimPrefix(client, position, lowestNeeded);
+    yield* trimPrefix(client, position, lowestNeeded, replacedBelow);
     for (const record of this.#replaced.keys())
       if (record < position) this.#replaced.delete(record);
   }

@@ -15,7 +15,9 @@ export { type Completion, Deferred } from '../../log/deferred.ts';
 export { isDiskFullError } from '../../log/disk-error.ts';
 export { checkDurability, commitIn, type Durability, durabilityIn } from '../../log/durability.ts';
 export {
+  allocateOnDisk,
   type DurableResults,
+  durableTail,
   untilRejected,
   untilTrimsDurable,
 } from '../../log/durable-results.ts';

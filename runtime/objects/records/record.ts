@@ -141,17 +141,19 @@ export const OtherMark = {
   // 0 is reserved: logs of earlier versions use it to request states without a checkpoint.
   /** A heartbeat: the writer's process is still writing the checkpoint for its last mark. */
   STILL_WRITING: 1,
+  /** The checkpoint for the writer's last mark has failed. No thread counts its marks up to this number. */
+  ABANDONED: Number.MAX_SAFE_INTEGER,
 } as const;
 
 export interface Mark {
   readonly kind: typeof RecordKind.MARK;
-  /** An OtherMark value, or a higher number that the writer chose for a checkpoint. */
+  /** An OtherMark value, or another number above 1 that the writer chose for a checkpoint. */
   readonly number: number;
 }
 
 /** Whether the mark starts a checkpoint. */
 export function isOfCheckpoint({ number }: Mark): boolean {
-  return number > OtherMark.STILL_WRITING;
+  return number > OtherMark.STILL_WRITING && number !== OtherMark.ABANDONED;
 }
 
 export interface CheckpointRecord {

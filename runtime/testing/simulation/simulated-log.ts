@@ -78,6 +78,12 @@ export interface DiskParts {
 
 export { Operation, type Outcome } from './operation.ts';
 
+const JOURNAL_REQUESTS: readonly number[] = [
+  MessageType.JOURNAL_SYNC,
+  MessageType.JOURNAL_TRIM,
+  MessageType.JOURNAL_GROW,
+];
+
 export const SEQUENCER = sequencerActor(0);
 /** Threads in addition to one per unit: the sequencer's, an empty thread, and the housekeeper's. */
 const THREADS_BESIDE_UNITS = 3;
@@ -276,7 +282,7 @@ export class SimulatedLog extends TestLog {
    * necessary.
    */
   #route(to: ActorId, type: number): ActorId {
-    if (type === MessageType.JOURNAL_SYNC || type === MessageType.JOURNAL_TRIM) return JOURNAL;
+    if (JOURNAL_REQUESTS.includes(type)) return JOURNAL;
     if (clientThreadOf(to) !== NO_THREAD) return to;
     const hostThread = this.memory.hosts.hostOf(hostIndexOf(to));
     const thread = hostThread < 0 ? undefined : this.threads[hostThread];

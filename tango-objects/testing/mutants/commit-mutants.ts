@@ -283,7 +283,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a trim ignores holds',
     file: TRIMMER,
-    edits: [['trimPrefix(client, position, lowestNeeded)', 'trimPrefix(client, position)']],
+    edits: [['position, lowestNeeded,', 'position, undefined,']],
     seenBy: [CHECKPOINTS, 'held after the checkpoint'],
   },
   {
@@ -291,7 +291,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
     file: TRIMMER,
     edits: [
       ['yield* replacedTo(client, playback.loader)', 'playback.position'],
-      ['trimPrefix(client, position, lowestNeeded)', 'trimPrefix(client, position)'],
+      ['position, lowestNeeded,', 'position, undefined,'],
     ],
     seenBy: [CHECKPOINTS, 'a held snapshot is not trimmed, and its transaction can commit'],
   },

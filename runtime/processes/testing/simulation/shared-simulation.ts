@@ -7,7 +7,8 @@ import type { Marks } from '../../../../actors/testing/simulation/simulate-seeds
 import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { Flight } from '../../../../shared-memory/flight.ts';
-import { beginAppends, fillFrom } from '../../../journal/disk-store.ts';
+import { beginAppends } from '../../../journal/begin-appends.ts';
+import { fillFrom } from '../../../journal/disk-store.ts';
 import { FileReader } from '../../../journal/file-reader.ts';
 import { Mark, writeMark } from '../../../journal/header-marks.ts';
 import { JournalReader, type JournalVisitor } from '../../../journal/journal-reader.ts';

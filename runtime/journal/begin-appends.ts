@@ -1,0 +1,54 @@
+/** The first writes to a store that has been opened (docs/reference/format.md#opening). */
+import type { LogMemory } from '../../actors/log-memory.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
+import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './batch.ts';
+import { BatchWriter } from './batch-writer.ts';
+import { firstWindow } from './grant-windows.ts';
+import { HeaderMarks, Mark, writeMark } from './header-marks.ts';
+import type { JournalFile } from './journal-folder.ts';
+import { type JournalContents, syncRecovered } from './journal-reader.ts';
+import { JournalWriter } from './journal-writer.ts';
+import type { StoreFile } from './store-file.ts';
+import { type StoreShape, upgradeFormat } from './store-shape.ts';
+
+/**
+ * Syncs the recovered state, upgrades the format, and enables grants. Call it AFTER fillFrom(). If it
+ * throws, it can be repeated with the file's contents at that time.
+ */
+export function beginAppends(
+  { file, shape }: StoreFile,
+  contents: JournalContents,
+  memory: LogMemory,
+): void {
+  const first = firstWindow(memory);
+  syncRecovered(file, shape, contents.end);
+  // The junk is already in memory. An earlier attempt may have written it to the file too.
+  const junk = memory.sequencer.durableMark() - contents.end.mark;
+  writeOpened(file, shape, { ...contents, window: junk }, first);
+  // Upgrade AFTER the opening batch, so that a store whose disk is too full for that batch keeps its format.
+  // Every version can read the batch. Upgrade BEFORE any append.
+  upgradeFormat(file);
+  // The process that has missed a batch no longer has the store open.
+  if (new HeaderMarks(file, shape.id).load().get(Mark.MISSING) > 0)
+    writeMark(file, Mark.MISSING, 0);
+  memory.storeProgress?.raiseDurableBatch(contents.end.number + 1);
+  memory.journalStats[JournalStat.FILE_BYTES] = file.size();
+  memory.sequencer.raiseGrantLimit(memory.sequencer.tail() + first);
+}
+
+/**
+ * Writes the opening batch, which records the previous run's grant window as junk and opens a new window of
+ * `first` positions. It must be durable BEFORE any new position is granted (protocol.md#durable).
+ */
+function writeOpened(
+  file: JournalFile,
+  shape: StoreShape,
+  { end, threads, window, mayHaveTrims }: JournalContents,
+  first: number,
+): void {
+  const batch = new BatchWriter(BATCH_HEADER_BYTES + RUN_BYTES);
+  batch.begin(BATCH_HEADER_BYTES + RUN_BYTES);
+  for (let i = 0; i < window; i++) batch.addAbsent(Absent.JUNK);
+  const head = { trimMark: end.trimMark, threads, window: first, hasNoTrims: !mayHaveTrims };
+  new JournalWriter(file, shape, end).write(batch, head);
+}

@@ -1,0 +1,145 @@
+/** Tests stores under a quota, which statfs() does not show, and on a disk that rejects even overwrites. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { extname, join } from 'node:path';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
+
+const quota = withCaseFilter(suite('disk quota'));
+const root = mkdtempSync(join(tmpdir(), 'tangolog-disk-quota-'));
+const library = join(root, 'quota.so');
+const canPreload = process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0;
+const test = canPreload ? inLongRun(quota) : quota.skip;
+
+/** Makes writes to a file named `log` fail beyond the offset that is the size of the file `quota`. */
+const LIBRARY = `#define _GNU_SOURCE
+  #include <errno.h>
+  #include <stdio.h>
+  #include <string.h>
+  #include <sys/stat.h>
+  #include <sys/syscall.h>
+  #include <unistd.h>
+  static int exceeds(int fd, long at, size_t count) {
+    if (count <= 8 && at < 0) return 0;
+    char link[32], path[4096] = "";
+    struct stat limit, file;
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    long length = readlink(link, path, sizeof path - 1);
+    if (length < 4 || strcmp(path + length - 4, "/log") || stat("quota", &limit)) return 0;
+    fstat(fd, &file);
+    if ((at < 0 ? file.st_size : at) + count <= limit.st_size) return 0;
+    errno = EDQUOT;
+    return 1;
+  }
+  ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) {
+    return exceeds(fd, at, count) ? -1 : syscall(SYS_pwrite64, fd, bytes, count, at);
+  }
+  ssize_t write(int fd, const void *bytes, size_t count) {
+    return exceeds(fd, -1, count) ? -1 : syscall(SYS_write, fd, bytes, count);
+  }`;
+
+const PRELUDE = `import fs from 'node:fs';
+  import { setTimeout } from 'node:timers/promises';
+  const { open } = await import(process.argv[1]);
+  const options = { directory: 'store', ...JSON.parse(process.argv[2]) };
+  const setQuota = (mebibytes) => {
+    fs.writeFileSync('quota.new', '');
+    fs.truncateSync('quota.new', mebibytes * 2 ** 20);
+    fs.renameSync('quota.new', 'quota');
+  };
+  const outcome = (call) => call.then(() => 'ok', (error) => error.code);
+  const retried = async (call) => {
+    for (let result; (result = await outcome(call())) !== 'ok'; await setTimeout(20))
+      if (result !== 'ERR_DISK_FULL') throw new Error(result);
+  };
+  const value = 'x'.repeat(50_000);
+  const burst = (count, call) => Promise.all(Array.from({ length: count }, (_, i) => call(i)));`;
+
+quota.before(() => {
+  if (!canPreload) return;
+  writeFileSync(join(root, 'quota.c'), LIBRARY);
+  execFileSync('cc', ['-shared', '-fPIC', '-o', library, join(root, 'quota.c')]);
+});
+quota.after(() => rmSync(root, { recursive: true }));
+
+/** Runs a program in the directory `cwd`, and returns the lines of its output. */
+function run(program: string, options: object, cwd = mkdtempSync(join(root, 'run-'))): string[] {
+  const { href } = new URL(`../../../index${extname(import.meta.url)}`, import.meta.url);
+  const args = ['--input-type=module', '-e', PRELUDE + program, href, JSON.stringify(options)];
+  const env = { ...process.env, LD_PRELOAD: library, UV_USE_IO_URING: '0' };
+  const result = spawnSync(process.execPath, args, {
+    cwd,
+    env,
+    encoding: 'utf8',
+    timeout: 120_000,
+  });
+  assert.is(result.status, 0, result.stdout + result.stderr);
+  return result.stdout.trim().split('\n');
+}
+
+for (const processes of [false, true]) {
+  const kind = processes ? 'a shared store' : 'a store';
+
+  test(`${kind} rejects data at the quota, and accepts it once the quota is raised`, () => {
+    const program = `setQuota(12);
+      const tango = await open(options);
+      const map = await tango.map('m');
+      let [count, last] = [0, 'ok'];
+      while (last === 'ok') last = await outcome(map.set(count++, value));
+      console.log(last);
+      setQuota(1000);
+      for (let key = count - 1; key < 300; key++) await retried(() => map.set(key, value));
+      console.log(map.size);
+      await tango.close();`;
+    assert.equal(run(program, { processes }), ['ERR_DISK_FULL', '300']);
+  });
+
+  test(`${kind} that has reached the quota accepts data again after clear()`, () => {
+    const program = `setQuota(12);
+      const tango = await open(options);
+      const map = await tango.map('m');
+      for (let key = 0; (await outcome(map.set(key, value))) === 'ok'; key++);
+      await map.clear();
+      for (let key = 0; key < 40; key++) await retried(() => map.set(key, value));
+      console.log(map.size);
+      await tango.close();`;
+    assert.equal(run(program, { processes }), ['40']);
+  });
+
+  for (const [durability, count] of [
+    ['commit', 1],
+    ['commit', 60],
+    ['later', 1],
+  ] as const) {
+    test(`${kind} drops its history at the quota: ${count} at a time, ${durability}`, () => {
+      const program = `setQuota(24);
+        const tango = await open(options);
+        const map = await tango.map('m');
+        for (let i = 0; i < 720; i += ${count})
+          await burst(${count}, (n) => retried(() => map.set((i + n) % 20, value)));
+        console.log(map.size);
+        await tango.close();`;
+      assert.equal(run(program, { processes, durability }), ['20']);
+    });
+  }
+
+  for (const ending of processes ? [] : ['await tango.close()', 'process.exit()']) {
+    test(`${kind} opens if even overwrites fail, after ${ending}`, () => {
+      const cwd = mkdtempSync(join(root, 'run-'));
+      const opening = `const tango = await open(options);
+        const map = await tango.map('m');`;
+      const setKey = (key: number): string => `await retried(() => map.set(${key}, 'v${key}'));`;
+      run(`${opening} ${setKey(1)} ${ending};`, { processes }, cwd);
+      const read = `setQuota(0); ${opening} console.log(map.get(1), await outcome(map.set(2, 0)));`;
+      assert.equal(run(`${read} await tango.close();`, { processes }, cwd), ['v1 ERR_DISK_FULL']);
+      run(`${read} setQuota(1000); ${setKey(3)} ${ending};`, { processes }, cwd);
+      const list = `${opening} console.log(...map.values()); await tango.close();`;
+      assert.equal(run(list, { processes }, cwd), ['v1 v3']);
+    });
+  }
+}
+
+quota.run();
