@@ -314,8 +314,8 @@ const READS = { writeRatio: 0 };
 
 /**
  * The cases by result name. In 'queue: push, shift', one thread pushes and shifts in turn. In 'queue: push
- * and take', one thread pushes while another shifts. In 'lock: handed on' and 'counter: add, both', two
- * threads use the same object.
+ * and take', one thread pushes while another shifts, and 'jobs: add and work' does the same with jobs. In
+ * 'lock: handed on' and 'counter: add, both', two threads use the same object.
  */
 export const CASES: Readonly<Record<string, ObjectCase>> = {
   'set: add, delete': { object: 'set', knobs: WRITES, windows: ALL_WINDOWS },
@@ -332,6 +332,12 @@ export const CASES: Readonly<Record<string, ObjectCase>> = {
     object: 'queue',
     knobs: { ...READS, writesPerSecond: UNLIMITED_RATE },
     windows: ALL_WINDOWS,
+    row: { figure: 'taken_per_s' },
+  },
+  'jobs: add and work': {
+    object: 'jobs',
+    knobs: { ...READS, writesPerSecond: UNLIMITED_RATE },
+    windows: [1],
     row: { figure: 'taken_per_s' },
   },
   'sorted map: set': { object: 'sorted-map', knobs: WRITES, windows: ALL_WINDOWS },

@@ -235,6 +235,11 @@ function openSqlite(location: FileLocation): FileStore {
   const shift = database
     .prepare('DELETE FROM pairs WHERE key = (SELECT min(key) FROM pairs) RETURNING value')
     .pluck();
+  const claim = database
+    .prepare(
+      'UPDATE pairs SET value = -1 WHERE key = (SELECT min(key) FROM pairs WHERE value >= 0) RETURNING key',
+    )
+    .pluck();
   const range = database.prepare(
     `SELECT key, value FROM pairs WHERE key >= ? ORDER BY key LIMIT ${RANGE_ENTRIES}`,
   );
@@ -248,6 +253,7 @@ function openSqlite(location: FileLocation): FileStore {
       push: (value) => push.run(value),
       // Use all(), not get(): a write that is not run to its end skips the automatic checkpoint.
       shift: () => (first.get() === null ? undefined : shift.all()[0]),
+      claim: () => (first.get() === null ? undefined : (claim.all()[0] as number | undefined)),
       range: (key) => range.all(key),
     },
     transact: (body) => transaction.immediate(body),

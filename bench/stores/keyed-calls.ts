@@ -10,6 +10,7 @@ export const KINDS = [
   'register',
   'list',
   'queue',
+  'jobs',
   'sorted-map',
   'lock',
   'ledgers',
@@ -25,8 +26,8 @@ export const LEDGER_ENTRIES = 5000;
 
 /**
  * The operations on one object. Each either returns a promise or has taken effect when it returns. For a
- * queue, `write` pushes and `read` removes the first element. For a lock, each of the two calls acquires the
- * lock and then releases it.
+ * queue, `write` pushes and `read` removes the first element. For jobs, `write` adds a job and `read` takes
+ * and finishes an empty job. For a lock, each of the two calls acquires the lock and then releases it.
  */
 export interface ObjectCalls {
   read(key: number): unknown;
@@ -54,6 +55,8 @@ export interface KeyedCalls {
   push?(value: number): unknown;
   /** Removes and returns the oldest pushed value, or returns undefined if there is none. */
   shift?(): unknown;
+  /** Marks the oldest pushed value as taken, and returns its key. Returns undefined if there is none. */
+  claim?(): number | undefined;
   /** Returns up to RANGE_ENTRIES entries in key order, starting at `key`. */
   range?(key: number): unknown;
   /** `acquire` and `release` operate on the store's single lock. */
@@ -66,7 +69,7 @@ const SINGLE_KEY = 0;
 
 /** Builds an object from a peer's calls. `calls` must include the optional calls that this kind needs. */
 export function objectOf(kind: ObjectKind, calls: KeyedCalls): ObjectCalls {
-  const { push, shift, range, acquire, release } = calls;
+  const { push, shift, claim, range, acquire, release } = calls;
   switch (kind) {
     case 'map':
       return {
@@ -89,6 +92,13 @@ export function objectOf(kind: ObjectKind, calls: KeyedCalls): ObjectCalls {
       return { read: (key) => calls.get(key), write: (_key, sequence) => push?.(sequence) };
     case 'queue':
       return { read: () => shift?.(), write: (_key, sequence) => push?.(sequence) };
+    case 'jobs': {
+      const runJob = (): unknown => {
+        const key = claim?.();
+        return key === undefined ? undefined : calls.remove(key);
+      };
+      return { read: runJob, write: (_key, sequence) => push?.(sequence) };
+    }
     case 'sorted-map':
       return { read: (key) => range?.(key), write: (key, sequence) => calls.put(key, sequence) };
     case 'lock': {

@@ -8,7 +8,7 @@ import type { Fields, RecordCalls } from './record-calls.ts';
 /** The package is CommonJS, so its default export is a property of the imported module object. */
 const BTree = sortedBTree.default;
 
-function callsOf(kind: ObjectKind): Required<KeyedCalls> {
+function callsOf(kind: ObjectKind): Required<Omit<KeyedCalls, 'claim'>> {
   const sorted = new BTree<number, number>();
   const map = kind === 'sorted-map' ? sorted : new Map<number, number>();
   let [first, next] = [0, 0];

@@ -1,8 +1,10 @@
 /** The adapter for tangolog's objects. */
+import { setImmediate } from 'node:timers/promises';
 import {
   attach,
   type Tango,
   type TangoHandle,
+  type TangoJobs,
   type TangoLedgers,
   type TangoLock,
 } from '../../index.ts';
@@ -49,7 +51,7 @@ export async function openTangoRecords(tango: Tango): Promise<RecordCalls> {
   };
 }
 
-type CallStyles = Required<Pick<ObjectAccess, 'blocking' | 'awaited'>>;
+type CallStyles = Pick<ObjectAccess, 'blocking' | 'awaited'>;
 type Write = ObjectCalls['write'];
 
 /** Builds both call styles with the same `read`, which is synchronous because it reads the thread's view. */
@@ -118,6 +120,8 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
         },
       };
     }
+    case 'jobs':
+      return { awaited: jobCallsOf(await tango.jobs(NAME)) };
     case 'lock': {
       const lock = await tango.lock(NAME);
       const block = () => acquireAndReleaseSync(lock);
@@ -127,6 +131,18 @@ async function openObject(tango: Tango, kind: ObjectKind): Promise<CallStyles> {
     case 'ledgers':
       return ledgerCallsOf(await tango.ledgers(NAME));
   }
+}
+
+/** The first read starts work(). A read returns a job that has run since then, or yields if there is none. */
+function jobCallsOf(jobs: TangoJobs<number>): ObjectCalls {
+  let unread = 0;
+  let isWorking = false;
+  const read = (): unknown => {
+    if (!isWorking) void jobs.work(() => void unread++);
+    isWorking = true;
+    return unread > 0 ? unread-- : setImmediate();
+  };
+  return { read, write: (_key, sequence) => jobs.add(sequence) };
 }
 
 /**

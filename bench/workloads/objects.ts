@@ -18,7 +18,7 @@ export const STORES = [
 ] satisfies Store[];
 
 /** The kinds of object in which a read may find nothing. */
-const MAY_BE_EMPTY: readonly ObjectKind[] = ['set', 'queue', 'lock'];
+const MAY_BE_EMPTY: readonly ObjectKind[] = ['set', 'queue', 'jobs', 'lock'];
 
 /**
  * The durabilities that each store supports, with a note on what a completed operation survives. Results
@@ -55,11 +55,11 @@ const DURABILITY_NOTES: Readonly<Record<Store, Partial<Record<Durability, string
 const BASIC_KINDS = ['map', 'set', 'counter', 'register'] as const;
 /**
  * The object kinds that each store supports. Two stores are not listed: tangolog supports all kinds, and
- * postMessage supports all except `ledgers`.
+ * postMessage supports all except `jobs` and `ledgers`.
  */
 const KINDS: Partial<Record<Store, readonly ObjectKind[]>> = {
   lmdb: [...BASIC_KINDS, 'list', 'queue', 'sorted-map'],
-  sqlite: [...BASIC_KINDS, 'list', 'queue', 'sorted-map'],
+  sqlite: [...BASIC_KINDS, 'list', 'queue', 'jobs', 'sorted-map'],
   level: ['map', 'set', 'register'],
   redis: BASIC_KINDS,
   zookeeper: BASIC_KINDS,
@@ -100,7 +100,7 @@ export const objects = builtIn('object', {
     }
     if (
       KINDS[store]?.includes(object) === false ||
-      (object === 'ledgers' && store !== 'tangolog')
+      (store === 'postMessage' && (object === 'jobs' || object === 'ledgers'))
     ) {
       return `${store} does not support this kind of object: object=${object}`;
     }
@@ -141,7 +141,7 @@ export const objects = builtIn('object', {
     const { syncs, bytes } = stats;
     const figures = {
       ...(extraOperations > 0 && { writes_per_s: extraOperations / seconds }),
-      ...(object === 'queue' && { taken_per_s: found / seconds }),
+      ...((object === 'queue' || object === 'jobs') && { taken_per_s: found / seconds }),
       ...(syncs > 0 && { syncs_per_s: syncs / seconds, sync_bytes: bytes / syncs }),
     };
     const notes = [DURABILITY_NOTES[store][durability], IMPLEMENTATION_NOTES[store]];
