@@ -120,21 +120,6 @@ export function setImmediate(callback: Callback): void {
   inRootContext(() => timers.setImmediate(callback));
 }
 
-/** The time of the first call of tickElapsedMs() in the current event-loop tick. */
-let tickStartMs: number | undefined;
-
-/** Returns the milliseconds since the first call of this function in the current event-loop tick. */
-export function tickElapsedMs(): number {
-  const now = performance.now();
-  if (tickStartMs === undefined) {
-    tickStartMs = now;
-    setImmediate(() => {
-      tickStartMs = undefined;
-    });
-  }
-  return now - tickStartMs;
-}
-
 const settled = Promise.resolve();
 
 /** Like the global function, which test frameworks also replace. */

@@ -2,12 +2,8 @@
 
 import { abortedError } from '../../common/arguments.ts';
 import { withCaller } from '../../common/tango-error.ts';
-import {
-  clearTimeout,
-  setImmediate,
-  setTimeout,
-  tickElapsedMs,
-} from '../../shared-memory/real-time.ts';
+import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
+import { inNextSlice } from './tick-slices.ts';
 
 /** One listener per signal, shared by all callers, because Node warns about more than ten listeners. */
 const listeners = new WeakMap<AbortSignal, ReturnType<typeof listen>>();
@@ -71,14 +67,7 @@ export function wakeAfter(ms: number, wake: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
-/** Yields to the event loop, and resolves in its next tick. */
+/** Yields to the event loop, and resolves in its next tick, with a new time slice. */
 export function yieldToEventLoop(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(() => {
-      // Start timing this tick now. Otherwise it would be timed only from the first later call of
-      // tickElapsedMs().
-      tickElapsedMs();
-      resolve();
-    });
-  });
+  return new Promise(inNextSlice);
 }

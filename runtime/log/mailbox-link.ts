@@ -31,7 +31,8 @@ import { LogClient, type LogClientOptions } from './log-client.ts';
 import { isJournalMissing, membershipOf } from './membership.ts';
 import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';
-import { isSliceOver, settleNextTick } from './time-slices.ts';
+import { inNextSlice, isSliceOver } from './tick-slices.ts';
+import { settleNextTick } from './time-slices.ts';
 
 /** The time limit of work(). */
 const WORK_MS = 2;
@@ -106,7 +107,7 @@ export class MailboxLink {
     if (this.client.sharedStore !== undefined) this.client.sharedStore.kick = kickNow;
     this.#inlineSync = options.ownStep?.(this.client);
     const schedule = (task: () => void, inThisTick: boolean): void =>
-      inThisTick ? this.atTickEnd(task) : setImmediate(task);
+      inThisTick ? void this.atTickEnd(task) : setImmediate(task);
     const resultsHost: DurableResultsHost = {
       kick: kickNow,
       inlineSync: this.#inlineSync,
@@ -181,10 +182,18 @@ export class MailboxLink {
     return isSliceOver() ? settleNextTick(result) : result;
   }
 
-  /** Calls `task` at the end of this event-loop tick, or in the next tick if the time slice is used up. */
-  atTickEnd(task: () => void): void {
-    if (isSliceOver()) setImmediate(task);
-    else queueMicrotask(task);
+  /**
+   * Calls `task` at the end of this event-loop tick. If the time slice is used up, calls it in the next tick
+   * instead, and returns a promise that resolves in the time slice of that call.
+   */
+  atTickEnd(task: () => void): Promise<void> | undefined {
+    if (!isSliceOver()) return void queueMicrotask(task);
+    return new Promise((resolve) => {
+      inNextSlice(() => {
+        resolve();
+        task();
+      });
+    });
   }
 
   /** Calls `task` after the event loop has run the I/O callbacks that are due. */

@@ -7,12 +7,11 @@
  */
 
 import type { ActorContext } from '../../actors/actor.ts';
-import { tickElapsedMs } from '../../shared-memory/real-time.ts';
 import { yieldToEventLoop } from './abort.ts';
 import { type Procedure, pause } from './procedure.ts';
+import { isSliceOver, SLICE_MS } from './tick-slices.ts';
 
-/** The length of a time slice, which is how long other work may have to wait. */
-const SLICE_MS = 2;
+export { isSliceOver };
 
 /** Tracks the time slice of a procedure. It uses the client's clock, which may be simulated. */
 export class TimeSlice {
@@ -44,14 +43,6 @@ export class TimeSlice {
     yield* pause(0);
     this.#endMs = undefined;
   }
-}
-
-/**
- * Returns whether this event-loop tick has used up its time slice, so the caller should await
- * yieldToEventLoop().
- */
-export function isSliceOver(): boolean {
-  return tickElapsedMs() >= SLICE_MS;
 }
 
 /** Settles like `result`, but not before the next event-loop tick if the time slice is used up. */

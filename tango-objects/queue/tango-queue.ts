@@ -168,13 +168,14 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   shift(): Promise<T | undefined> {
     if (hasSurplus(arguments, 0)) return rejectSurplus('shift', arguments, 0);
     if (this.#binding.isInBody()) return Promise.resolve(this.shiftSync());
-    return this.change<Shifted<T>>([SHIFT], [HEAD]).then(elementOf);
+    return this.#shift().then(elementOf);
   }
 
   /** Removes the first element, blocks until the change is in the log, and returns it. See {@link shift}. */
   shiftSync(): T | undefined {
     if (hasSurplus(arguments, 0)) throw surplusError('shiftSync', arguments, 0);
     if (this.#binding.isInBody()) this.#readHead();
+    else this.#binding.beforeRemoval?.(this.#tail - this.#head);
     return elementOf(this.changeSync<Shifted<T>>([SHIFT], [HEAD]));
   }
 
@@ -315,12 +316,17 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     // Never claim beyond the tail: the unclaimed element may have been shifted in the meantime.
     this.#claimed = Math.min(Math.max(this.#claimed, this.#head) + 1, this.#tail);
     try {
-      return await this.change<Shifted<T>>([SHIFT], [HEAD]);
+      return await this.#shift();
     } catch (error) {
       // The element may still be in the queue, so forget all claims.
       this.#claimed = 0;
       throw error;
     }
+  }
+
+  #shift(): Promise<Shifted<T>> {
+    this.#binding.beforeRemoval?.(this.#tail - this.#head);
+    return this.change([SHIFT], [HEAD]);
   }
 
   #removeFirst(): Stored<T> {

@@ -123,6 +123,11 @@ export interface ObjectBinding {
    *   changes. Does nothing in a transaction or in apply().
    */
   sendNow(): void;
+  /**
+   * @internal Call before a change that removes one of `backlog` waiting elements, outside a transaction. It
+   *   may play the log. See ConsumerShare.
+   */
+  readonly beforeRemoval?: (backlog: number) => void;
 }
 
 /**

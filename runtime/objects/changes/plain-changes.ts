@@ -12,7 +12,7 @@ import type { ObjectPlayer } from '../base/object-binding.ts';
 import { resultOf } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
-import { Deferred, type DurableResults, type StreamId } from '../records/log.ts';
+import { Deferred, type DurableResults, isSliceOver, type StreamId } from '../records/log.ts';
 import { recordBytes, streamOf, type Update } from '../records/record.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { CallQueue } from './call-queue.ts';
@@ -55,6 +55,8 @@ export class PlainChanges {
   mayBePending = false;
   readonly #context: ChangeContext;
   #isFlushScheduled = false;
+  /** Set if flush() is scheduled for the next tick. Resolves in the time slice of the changes' callers. */
+  #nextSlice: Promise<void> | undefined;
   /** The promises of the changes that the next flush() sends. */
   #promises: TickPromises | undefined;
 
@@ -75,6 +77,8 @@ export class PlainChanges {
       // Another process may have dropped the object.
       if (client.sharedStore !== undefined) this.#context.syncStore();
       if (!fastPath.isOpen) this.#check(change.player);
+      // A caller with a new time slice must not wait for the next tick with callers that have used up theirs.
+      if (this.#nextSlice !== undefined && !isSliceOver()) this.flush();
       this.mayBePending = true;
       if (!this.#sharesEntry && this.#seemsNoOp(change, generation)) {
         return this.#unsharedPromise(durableResults, this.#sendUnlessNoOp(change, generation));
@@ -104,8 +108,9 @@ export class PlainChanges {
     if (calls.first !== undefined) calls.addChange(queued);
     else {
       outbox.enqueue(queued);
-      if (!this.#isFlushScheduled) link.atTickEnd(this.flush);
+      if (!this.#isFlushScheduled) this.#nextSlice = link.atTickEnd(this.flush);
       this.#isFlushScheduled = true;
+      promises.notBefore = this.#nextSlice;
     }
     return promises.add();
   }
@@ -144,6 +149,7 @@ export class PlainChanges {
     if (!this.#isFlushScheduled) return;
     this.#isFlushScheduled = false;
     this.#promises = undefined;
+    this.#nextSlice = undefined;
     this.#context.outbox.send();
     this.#context.afterChange(false);
     this.#context.link.kick();

@@ -29,9 +29,11 @@ export class TickPromises {
    * so that the error is not delayed, and each successful change waits for the disk separately.
    */
   #reportsEarly = false;
-  #end = (): void => {};
-  readonly #ended = new Promise<void>((end) => {
-    this.#end = end;
+  /** Delays the results until the callers' next time slice, even if the changes are sent earlier. */
+  notBefore: Promise<void> | undefined;
+  #resolve = (_after?: Promise<void>): void => {};
+  readonly #ended = new Promise<void>((resolve) => {
+    this.#resolve = resolve;
   });
 
   /**
@@ -70,6 +72,10 @@ export class TickPromises {
       this.#diskError = diskError;
       this.#end();
     });
+  }
+
+  #end(): void {
+    this.#resolve(this.notBefore);
   }
 
   /** Returns the result of the next change. Promise reactions run in order, so a counter identifies it. */

@@ -11,6 +11,9 @@
  * the other threads to slow down: each of their changes then waits briefly. Priority is advisory and never
  * affects correctness, and every wait is bounded. It applies only among the threads of one process.
  *
+ * The consumer of a queue also takes priority, if producers outrun it (consumer-share.ts). Other consumers do
+ * not wait for it.
+ *
  * AdvisoryLock.PRECEDENCE (view-table.ts) stores the incarnation of the thread that has priority. The value
  * is negated once the transaction has succeeded; from then on, a waiting thread revokes the priority after
  * GRACE_MS, or as soon as the appends stop.
@@ -43,6 +46,10 @@ const POLL_MS = 0.2;
 /** Used in place of a stream ID: the thread has priority over all threads, or is catching up. */
 export const ANY_STREAM = -1;
 const CATCHING_UP = -2;
+/** The consumer of a stream stores this value minus the stream ID. */
+const CONSUMING = -3;
+/** For this long after it has removed an element, a thread counts as a consumer. */
+const CONSUMER_MS = 200;
 
 export class Priority {
   readonly #client: LogClient;
@@ -54,6 +61,7 @@ export class Priority {
   #postponed: StreamId | undefined;
   /** The number of consecutive changes that have waited for a thread that is catching up. */
   #waitedChanges = 0;
+  #consumedMs = Number.NEGATIVE_INFINITY;
   /** The streams that this thread changed last. */
   streams: readonly StreamId[] = [];
 
@@ -69,6 +77,13 @@ export class Priority {
 
   get hasBacklog(): boolean {
     return this.behind >= BACKLOG;
+  }
+
+  /** Whether a consumer of `stream` has priority, or any thread has priority and has not succeeded yet. */
+  isTakenFor(stream: StreamId): boolean {
+    const { views } = this.#client.memory;
+    const owner = views.owner(AdvisoryLock.PRECEDENCE);
+    return owner > 0 || (owner < 0 && views.contested() === CONSUMING - stream);
   }
 
   /** Reports that a transaction has had its `conflicts`-th conflict, caused by a change in `stream`. */
@@ -108,6 +123,16 @@ export class Priority {
     this.#request(CATCHING_UP);
   }
 
+  /** Reports that this thread is removing an element from a queue. */
+  onConsume(nowMs: number): void {
+    this.#consumedMs = nowMs;
+  }
+
+  /** Asks the producers of `stream` to slow down while this thread catches up. Then call onCommit(). */
+  requestForConsumer(stream: StreamId): void {
+    this.#request(CONSUMING - stream);
+  }
+
   /** Gives up priority after a catch-up or a transaction, except for the grace period after onCommit(). */
   end(): void {
     const { incarnation, memory } = this.#client;
@@ -125,7 +150,9 @@ export class Priority {
     const owner = memory.views.owner(AdvisoryLock.PRECEDENCE);
     if (owner === 0 || Math.abs(owner) === incarnation) return false;
     const stream = memory.views.contested();
-    return stream < 0 || this.streams.includes(stream);
+    if (stream > CONSUMING) return stream < 0 || this.streams.includes(stream);
+    if (!this.streams.includes(CONSUMING - stream)) return false;
+    return this.#client.context.now() - this.#consumedMs >= CONSUMER_MS;
   }
 
   /**
@@ -142,16 +169,19 @@ export class Priority {
     for (let hasSucceeded = false; this.mustYield; yield* pause(POLL_MS)) {
       const owner = views.owner(AdvisoryLock.PRECEDENCE);
       const now = context.now();
+      // A consumer appends only AFTER it has caught up, so it cannot count as idle at that moment.
+      const isStarting = !hasSucceeded && views.contested() <= CONSUMING;
       if (owner < 0 && !hasSucceeded) {
         hasSucceeded = true;
         since = now;
       }
       const last = tail;
       tail = this.#client.tail();
-      const isIdle = owner < 0 && tail === last;
+      const isIdle = owner < 0 && tail === last && !isStarting;
       const hasTimedOut = now - since >= this.#waitMsMax(owner);
       // While a thread is catching up, a timeout ends only this change's wait. The next change waits again.
-      if (hasTimedOut && this.#isCatchingUp && ++this.#waitedChanges < CATCH_UP_CHANGES_MAX) return;
+      const isCatchingUp = owner > 0 && this.#isCatchingUp;
+      if (hasTimedOut && isCatchingUp && ++this.#waitedChanges < CATCH_UP_CHANGES_MAX) return;
       if (isIdle || hasTimedOut || !this.#isAlive(owner)) {
         views.unlock(AdvisoryLock.PRECEDENCE, owner);
         break;
@@ -162,7 +192,7 @@ export class Priority {
   }
 
   get #isCatchingUp(): boolean {
-    return this.#client.memory.views.contested() === CATCHING_UP;
+    return this.#client.memory.views.contested() <= CATCHING_UP;
   }
 
   #waitMsMax(owner: number): number {

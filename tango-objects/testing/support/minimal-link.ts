@@ -22,7 +22,7 @@ export class MinimalLink implements ViewsLink {
   readonly syncStore = nothing;
   readonly takeWhenDurable = <T>(outcome: Deferred<T>): T => outcome.take();
   readonly timeSliced = <T>(result: Promise<T>): Promise<T> => result;
-  readonly atTickEnd = (task: () => void): void => queueMicrotask(task);
+  readonly atTickEnd = (task: () => void): undefined => void queueMicrotask(task);
   readonly inNextTick = this.atTickEnd;
   onIdle: () => void = nothing;
   /** A test that steps the client manually replaces `kick` and `drive`. */
