@@ -25,6 +25,7 @@ import { DataQuota } from './checkpoints/data-quota.ts';
 import { LargeViews } from './checkpoints/large-views.ts';
 import { Directory } from './hosting/directory.ts';
 import { HostedObjects, type ObjectEntry, type Opener } from './hosting/hosted-objects.ts';
+import { ConsumerShare } from './playback/consumer-share.ts';
 import { Holds } from './playback/holds.ts';
 import { Playback } from './playback/playback.ts';
 import { Priority } from './playback/priority.ts';
@@ -43,7 +44,7 @@ import {
   unwrittenError,
 } from './records/log.ts';
 import { type LogReference, ReferenceReader } from './records/log-reference.ts';
-import { isOfCheckpoint, type ObjectId, type Update } from './records/record.ts';
+import { isOfCheckpoint, type ObjectId, streamOf, type Update } from './records/record.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { encodeKey } from './values/object-key.ts';
 import { ViewDigests } from './view-digests.ts';
@@ -325,6 +326,7 @@ export class Views {
       inTurns: (result) => this.link.timeSliced(result),
       syncCluster: this.client.memory.capabilities.isRemote ? this.sync : undefined,
       sendNow: () => this.#sendNow(),
+      beforeRemoval: new ConsumerShare(this, streamOf(id)).beforeRemoval,
     };
   };
 

@@ -627,7 +627,10 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   /** Writes an operation. With ANY_GENERATION, it is accepted even if this thread's session has expired. */
   #change<R>(operation: Operation<T>): Promise<R> {
     // Registers this object now, so that close() finds it while its first take is still in flight.
-    if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) this.#sessions?.watch(this);
+    if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) {
+      this.#sessions?.watch(this);
+      this.#binding.beforeRemoval?.(this.#table.waiting);
+    }
     const written = this.change<R>(operation, conflictKeysOf(operation), ANY_GENERATION);
     if (outcomeOf(operation) === undefined) return written;
     return written.catch((error: unknown) => this.#change<R>(shortened(operation, error)));

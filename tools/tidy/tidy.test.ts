@@ -95,6 +95,8 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'tango-objects/testing/processes/shared-directory.ts',
   // Interrupts a real write to a store.
   'tango-objects/testing/processes/interrupt-write.ts',
+  // Divides the ticks of the real event loop.
+  'runtime/log/tick-slices.ts',
   // Waits for replies until a deadline.
   'runtime/log/mailbox-link.ts',
   // Waits briefly for a dead thread's actors to move.
