@@ -36,9 +36,17 @@ export class Peer {
 
   /** @param fileKibibytes The size to which the process can grow a file. It simulates a full disk. */
   static inProcess(fileKibibytes?: number): Peer {
+    return Peer.#spawn(fileKibibytes ? `trap '' XFSZ; ulimit -f ${fileKibibytes}` : undefined);
+  }
+
+  static withDescriptorsMax(count: number): Peer {
+    return Peer.#spawn(`ulimit -n ${count}`);
+  }
+
+  /** @param limits Shell commands that run before Node. */
+  static #spawn(limits: string | undefined): Peer {
     const node = [process.execPath, fileURLToPath(ENTRY)];
-    const limited = `trap '' XFSZ; ulimit -f ${fileKibibytes}; exec "$0" "$@"`;
-    const [command, ...args] = fileKibibytes ? ['bash', '-c', limited, ...node] : node;
+    const [command, ...args] = limits ? ['bash', '-c', `${limits}; exec "$0" "$@"`, ...node] : node;
     return new Peer(
       spawn(command, args, {
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
