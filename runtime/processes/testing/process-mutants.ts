@@ -5,6 +5,7 @@ const FOLLOWER = 'runtime/processes/store-follower';
 const MEMBER = 'runtime/processes/store-member';
 const CURSOR = 'runtime/journal/batch-cursor';
 const RECOVERY = 'runtime/journal/journal-reader';
+const OTHER = 'runtime/processes/other-process';
 const REGRESSIONS = 'runtime/processes/testing/simulation/regressions';
 const DAMAGED = /the store is damaged/;
 const GRANT = 'const granted = sequencer.grantNext(streams, streams.length, this.#grantedHeaders);';
@@ -153,5 +154,23 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     file: CURSOR,
     edits: [['this.last.number >= this.segments.newest', 'true']],
     seenBy: [CURSOR, /has stayed in front of a later segment/],
+  },
+  {
+    what: 'a stale process file ends a lease that is valid in the roster',
+    file: OTHER,
+    edits: [["this.#lease(record.leaseMs) === 'valid'", 'false']],
+    seenBy: [OTHER, /whatever its file says/],
+  },
+  {
+    what: 'a process without a file counts as dead',
+    file: OTHER,
+    edits: [["this.#lease(Infinity) === 'expired'", 'true']],
+    seenBy: [OTHER, /nothing else is known/],
+  },
+  {
+    what: 'a lease starts when a new process first reads the record',
+    file: OTHER,
+    edits: [['if (before === undefined)', 'if (false)']],
+    seenBy: [OTHER, /at the first poll/],
   },
 ];
