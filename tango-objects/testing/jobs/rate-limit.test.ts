@@ -5,6 +5,9 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Job } from '../../jobs/job.ts';
 import { AttemptDeadline } from '../../jobs/job-deadline.ts';
+import type { MoveStart } from '../../jobs/job-operation.ts';
+import { JobTable } from '../../jobs/job-table.ts';
+import type { JobsContext } from '../../jobs/jobs-context.ts';
 import {
   newQueueState,
   rateOpensAt,
@@ -14,6 +17,7 @@ import {
   withoutStart,
   withStart,
 } from '../../jobs/queue-state.ts';
+import { moveStart, StartPermit } from '../../jobs/start-permit.ts';
 import type { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { LOCATIONS, LogLocations } from '../contract/places.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
@@ -121,6 +125,23 @@ test('a job that waits for the limit after its take is released when the work st
   stop.abort();
   await within(TIMEOUT_MS, 'the end of the work', work);
   assert.equal([jobs.totals().finished, jobs.stats().waiting], [2, 1]);
+});
+
+test('a permit is renewed until its write is fast enough, and counts once, after the start', async () => {
+  const writeMs = 50;
+  const table = new JobTable();
+  let now = 1000;
+  table.queue = withStart(withLimit(table.queue, { max: 1, perMs: PER_MS }), now);
+  const change = async (operation: MoveStart): Promise<boolean> => {
+    now += writeMs;
+    return moveStart(table, operation);
+  };
+  const context = { thread: 1, table: () => table, now: () => now, change };
+  const permit = new StartPermit(context as unknown as JobsContext<unknown>, now);
+  let writes = 0;
+  for (; !permit.tryUse() && writes < 10; writes++) await permit.renew(() => false);
+  // The leads are 1, 4, 16 and 64 ms.
+  assert.equal([writes, recentStarts(table.queue)], [4, [now - writeMs + 64]]);
 });
 
 test('the counted starts match a plain list, and earlier states do not change', () => {

@@ -121,7 +121,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     what: 'a handler starts after the time at which it counts',
     file: 'tango-objects/jobs/start-permit',
     edits: [[' && now() < this.#countedAt', '']],
-    seenBy: [RATE, 'a stall of 0.9 periods, in memory'],
+    seenBy: [RATE, 'a permit is renewed until'],
   },
   {
     what: 'a take that is in flight at close is not released',
