@@ -6,6 +6,7 @@ import { performance } from '../../shared-memory/real-time.ts';
 import { nextAtOf, occurrenceAfter } from './job-endings.ts';
 import type { JobEntry } from './job-entry.ts';
 import { type Operation, RESCHEDULE, REWIND_STARTS } from './job-operation.ts';
+import type { JobTable } from './job-table.ts';
 import { isAhead } from './job-timing.ts';
 import type { JobsContext } from './jobs-context.ts';
 import { rateOpensAt } from './queue-state.ts';
@@ -28,10 +29,9 @@ export class JobRescheduler<T> {
 
   /** Starts a repair if the view needs one. Otherwise costs O(1). */
   check(now: number): void {
+    const table = this.#context.table();
     const isNeeded =
-      isAhead(this.#context.table().latestSetAt, now) ||
-      this.#context.table().hasUnscheduled ||
-      this.#isRateAhead(now);
+      isAhead(table.latestSetAt, now) || table.hasUnscheduled || isRateAhead(table, now);
     if (!isNeeded || performance.now() < this.#readyAtMs) return;
     this.#readyAtMs = Number.POSITIVE_INFINITY;
     const pause = (): void => {
@@ -59,13 +59,7 @@ export class JobRescheduler<T> {
 
   *#operations(now: number): Iterable<Operation<T>> {
     const table = this.#context.table();
-    if (this.#isRateAhead(now)) yield [REWIND_STARTS, now];
-    for (const job of table.latestSet()) {
-      const { setAt } = job.timing!;
-      if (!isAhead(setAt, now)) break;
-      const nextAt = occurrenceAfter(job.terms, now);
-      if (typeof nextAt !== 'string') yield [RESCHEDULE, job.key, setAt, now, nextAt];
-    }
+    yield* movingOperations(table, now);
     for (const job of table.unscheduled()) {
       if (this.#reported.has(job)) continue;
       const { setAt } = job.timing!;
@@ -73,12 +67,6 @@ export class JobRescheduler<T> {
       if (typeof nextAt === 'string') this.#report(job, nextAt);
       else yield [RESCHEDULE, job.key, setAt, now, nextAt];
     }
-  }
-
-  /** Returns true if a start in the future closes the queue for longer than the period of its limit. */
-  #isRateAhead(now: number): boolean {
-    const { queue } = this.#context.table();
-    return isAhead(rateOpensAt(queue) - (queue.limit.perMs ?? 0), now);
   }
 
   #report(job: JobEntry<T>, reason: string): void {
@@ -90,4 +78,20 @@ export class JobRescheduler<T> {
       detail: reason,
     });
   }
+}
+
+/** Yields the operations that adapt a table to a clock that was set back to `now`. */
+export function* movingOperations<T>(table: JobTable<T>, now: number): Iterable<Operation<T>> {
+  if (isRateAhead(table, now)) yield [REWIND_STARTS, now];
+  for (const job of table.latestSet()) {
+    const { setAt } = job.timing!;
+    if (!isAhead(setAt, now)) break;
+    const nextAt = occurrenceAfter(job.terms, now);
+    if (typeof nextAt !== 'string') yield [RESCHEDULE, job.key, setAt, now, nextAt];
+  }
+}
+
+/** Returns true if a start in the future closes the queue for longer than the period of its limit. */
+function isRateAhead<T>({ queue }: JobTable<T>, now: number): boolean {
+  return isAhead(rateOpensAt(queue) - (queue.limit.perMs ?? 0), now);
 }

@@ -1,8 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/testing/simulation/random.ts';
-import { firstSessionOf } from '../../runtime/objects/sessions/own-session.ts';
-import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { hasEffect } from './job-effects.ts';
 import {
   abandonOperation,
@@ -12,7 +10,6 @@ import {
   rejectOperation,
 } from './job-endings.ts';
 import type { JobEntry } from './job-entry.ts';
-import { jobLines } from './job-lines.ts';
 import {
   DELETE,
   EXPIRE,
@@ -24,63 +21,16 @@ import {
   RUN_NOW,
   SET_PAUSED,
   SET_RESULT,
-  submitOperation,
-  TAKE,
 } from './job-operation.ts';
-import { checkJob, type JobLimit, type JobOptions } from './job-options.ts';
-import { applyOperation, runOf } from './job-rules.ts';
-import { JobTable } from './job-table.ts';
-import { putJob, type SavedJob, savedJobs } from './saved-jobs.ts';
+import type { JobLimit } from './job-options.ts';
+import { runOf } from './job-rules.ts';
+import { Jobs, THREAD } from './testing/table-driver.ts';
 
 const tables = suite('job table');
 
-const THREAD = 1;
-const WORKER = firstSessionOf(THREAD);
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
 const NIGHTLY = { cron: '0 3 * * *' };
-
-class Jobs extends JobTable<number> {
-  apply(operation: Operation<number>): unknown {
-    return applyOperation(this, operation);
-  }
-
-  add(key: string, now: number, options: JobOptions = {}): void {
-    this.apply(submitOperation(key, 0, now, checkJob({ key, ...options })));
-  }
-
-  take(now: number): JobEntry<number> {
-    return this.apply([TAKE, WORKER, now]) as JobEntry<number>;
-  }
-
-  /** Takes and finishes jobs until none is due, and returns their keys. */
-  runAll(now: number): string[] {
-    const keys: string[] = [];
-    for (let job = this.take(now); job !== undefined; job = this.take(now)) {
-      keys.push(job.key);
-      this.apply(completeOperation(job, now));
-    }
-    return keys;
-  }
-
-  restored(): Jobs {
-    const copy = new Jobs();
-    for (const state of this.states()) copy.restore(decodeValue(encodeValue(state, 'a state')));
-    return copy;
-  }
-
-  lines(): Record<string, unknown>[] {
-    return [...(jobLines.lines({ saved: () => savedJobs(this) } as never) as Iterable<never>)];
-  }
-
-  imported(): Jobs {
-    const copy = new Jobs();
-    const jobs = { put: (saved: SavedJob<number>) => putJob(copy, saved) };
-    const importer = jobLines.createImporter(jobs as never, undefined as never);
-    for (const line of this.lines()) importer.importLine(line, 0);
-    return copy;
-  }
-}
 
 /** A job of the model, which is a plain list in the order of adding. */
 interface ModelJob {

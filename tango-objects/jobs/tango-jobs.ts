@@ -95,8 +95,8 @@ const STATES = ['waiting', 'running', 'failed', 'done'] as const;
  * A job runs at least once, and the changes in the transaction that finishes it take effect at most once. A
  * running job has no lease to renew; {@link Job.signal} lists how a thread can lose it. If
  * the job's function throws or its thread dies, the job is retried after a backoff. A job that has used up
- * its retries fails permanently. The last 1,000 such jobs are retained, except where a repetition or a
- * newer job takes over the key.
+ * its retries fails permanently. The last 1,000 such jobs are retained, and others while their `keepMs`
+ * lasts, except where a repetition or a newer job takes over the key.
  *
  * Jobs run by priority, then by due time, which is measured with `Date.now()`. Jobs that are suspected of
  * crashing their thread are scheduled separately. Adding, taking and finishing a job cost O(log n). In a
@@ -229,8 +229,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * Makes a waiting or failed job due now. A repeating job retains its schedule, and a failed job gets all
-   * its retries again. The job still waits for its group, for the queue's limits and for {@link resume}.
+   * Makes a waiting or failed job due now. A repeating job gets an extra run, which its planned run follows.
+   * A failed job gets all its retries again. The job still waits for its group, for the queue's limits and
+   * for {@link resume}.
    *
    * @returns False if the key has no waiting or failed job.
    * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
@@ -252,8 +253,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   }
 
   /**
-   * Returns the state of the job with this key, or undefined if there is no such job. A finished job exists
-   * only while its `keepMs` retains it.
+   * Returns the state and the schedule of the job with this key, or undefined if there is no such job. A
+   * finished job exists only while its `keepMs` retains it.
    *
    * @throws `ERR_INVALID_ARGUMENT` if the key is not a string of 1 to 1,024 characters.
    */
@@ -358,8 +359,9 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /**
    * Returns the jobs that are in the given state. Waiting jobs are ordered by priority and then by due time,
-   * except that jobs suspected of crashing their thread come first. Failed jobs are the last 1,000, oldest
-   * first. Jobs that are done are listed while `keepMs` retains them.
+   * except that jobs suspected of crashing their thread come first. Failed jobs are listed oldest first: the
+   * last 1,000, the jobs that `keepMs` retains, and cron jobs that could not be scheduled. Jobs that are done
+   * are listed while `keepMs` retains them.
    *
    * @throws `ERR_INVALID_ARGUMENT` if `state` is not one of the four states.
    */

@@ -95,6 +95,30 @@ async function addScheduledJobs(tango: Tango, key: string): Promise<void> {
     await jobs.add(key, { key: name, group: 'group', backoffMsMax: 5000, jitter: 0.5 });
 }
 
+/** Uses the features added in format 3. Like sinceFormat2(), it runs before and after the checkpoint. */
+async function sinceFormat3(tango: Tango, key: string): Promise<void> {
+  const jobs = await tango.jobs(`timed in the ${key}`);
+  const stop = new AbortController();
+  const work = jobs.work((job) => {
+    return job.key === 'postponed' ? job.retryIn(CENTURY_MS) : job.fail('on purpose');
+  }, stop);
+  // The clock is a day ahead at first, so that the worker moves a job and the rate limit afterwards.
+  const { now } = Date;
+  Date.now = () => now() + 86_400_000;
+  await jobs.limit({ max: 1, perMs: 1 });
+  await jobs.add(key, { key: 'moved', delayMs: CENTURY_MS });
+  await jobs.add(key, { key: 'postponed' });
+  await jobs.add(key, { key: 'kept failure', keepMs: CENTURY_MS });
+  await tango.until(() => jobs.stats().failed || undefined);
+  Date.now = now;
+  await jobs.add(key, { key: 'after the correction' });
+  await tango.until(() => jobs.stats().failed === 2 || undefined);
+  stop.abort();
+  await work;
+  await jobs.add(key, { key: 'extra run', everyMs: CENTURY_MS });
+  await jobs.runNow('extra run');
+}
+
 async function first(tango: Tango): Promise<void> {
   const map = await tango.map<number, unknown>('map');
   const list = await tango.list('list');
@@ -130,6 +154,10 @@ async function second(tango: Tango): Promise<void> {
     queue.shiftSync();
   });
   await sinceFormat2(tango, 'second');
+  await sinceFormat3(tango, 'second');
+  const crashing = await tango.jobs('crashing');
+  await crashing.add('interrupted', { retries: 0 });
+  await new Promise((started) => crashing.work(() => new Promise(() => started(true))));
   await tango.forget(await tango.checkpoint());
 }
 
@@ -139,6 +167,9 @@ async function third(tango: Tango): Promise<void> {
   await tango.log.trim(position);
   await (await tango.lock('lock')).acquire();
   await sinceFormat2(tango, 'third');
+  await sinceFormat3(tango, 'third');
+  const crashing = await tango.jobs('crashing');
+  await tango.until(() => crashing.stats().failed || undefined);
   // This value is larger than an entry.
   await (await tango.map('map')).set('very large', 'y'.repeat(20_000));
 }

@@ -6,10 +6,13 @@ import { call, type ObjectContract } from './object-contract.ts';
 
 class JobsModel {
   data: Record<string, unknown> = {};
+  /** The `everyMs` or `cron` of each key's latest job. */
+  schedules: Record<string, unknown> = {};
   isPaused = false;
   limits: JobLimit = { concurrency: undefined, max: undefined, perMs: undefined };
 
-  add(data: unknown, { key = '' }: JobOptions): string {
+  add(data: unknown, { key = '', everyMs, cron }: JobOptions): string {
+    this.schedules[key] = everyMs ?? cron;
     this.data[key] = data;
     return key;
   }
@@ -38,6 +41,10 @@ class JobsModel {
 
   stateOf(key: string): string | undefined {
     return key in this.data ? 'waiting' : undefined;
+  }
+
+  scheduleOf(key: string): unknown {
+    return key in this.data ? this.schedules[key] : undefined;
   }
 
   held(): unknown[] {
@@ -88,6 +95,7 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
     call('limit', fc.constantFrom({}, { concurrency: 2 }, { max: 3, perMs: 1000 })),
     call('isPaused'),
     call('stateOf', key),
+    call('scheduleOf', key),
     call('held'),
     call('counted'),
     call('addAndDelete', value, key),
@@ -96,6 +104,7 @@ export const jobsContract: ObjectContract<TangoJobs, JobsModel> = {
     counted: () => jobs.stats().waiting,
     held: () => heldBy(jobs),
     stateOf: (one: string) => jobs.get(one)?.state,
+    scheduleOf: (one: string) => jobs.get(one)?.everyMs ?? jobs.get(one)?.cron,
     addAndDelete: (data: unknown, one: string) => {
       jobs.addSync(data, { key: one });
       return jobs.deleteSync(one);

@@ -3,6 +3,8 @@ import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts'
 
 const TABLE = 'tango-objects/jobs/job-table';
 const CRON = 'tango-objects/jobs/job-cron';
+const SCHEDULE = 'tango-objects/jobs/job-schedule';
+const TIMING = 'tango-objects/jobs/job-timing';
 
 export const JOB_STATE_MUTANTS: readonly Mutant[] = [
   {
@@ -19,9 +21,39 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a clock that is behind repeats a cron run',
-    file: 'tango-objects/jobs/job-endings',
-    edits: [['Math.max(now, plannedAt)', 'now']],
+    file: SCHEDULE,
+    edits: [['Math.max(startedAt, plannedAt)', 'Math.min(startedAt, now)']],
     seenBy: [TABLE, 'neither loses nor doubles a run'],
+  },
+  {
+    what: 'a long extra run swallows the planned run',
+    file: SCHEDULE,
+    edits: [['if (timing?.isExtra)', 'if (false)']],
+    seenBy: [SCHEDULE, 'the planned run follows an extra run'],
+  },
+  {
+    what: 'a backoff outlasts the schedule',
+    file: SCHEDULE,
+    edits: [['Math.max(now, next.dueAt)', 'dueAt']],
+    seenBy: [SCHEDULE, 'no retry is later than the next run'],
+  },
+  {
+    what: 'a clock that was behind for a while starts jobs early',
+    file: TIMING,
+    edits: [['original === undefined ||', 'true ||']],
+    seenBy: [SCHEDULE, 'do not start early'],
+  },
+  {
+    what: 'a clock that is set back a little repeats a run',
+    file: TIMING,
+    edits: [['hasHappened ? dueAt : occurrence', 'occurrence']],
+    seenBy: [SCHEDULE, 'repeats no late run'],
+  },
+  {
+    what: 'format 2 is replayed with the rules of format 3',
+    file: 'tango-objects/jobs/job-rules',
+    edits: [['operation === stored', 'true']],
+    seenBy: ['tango-objects/jobs/format-2-replay', 'does not exempt a job'],
   },
   {
     what: 'a job runs twice in the repeated hour',
