@@ -28,7 +28,7 @@ export interface ObjectImporter {
   importLine(fields: Fields, nowMs: number): unknown;
   /** Called after the object's last line. */
   end?(): void;
-  /** Returns messages about lines that were left out or may not mean what they seem to. Called after end(). */
+  /** Returns messages about lines that were left out or may be misleading. Called after end(). */
   notes?(): string[];
 }
 

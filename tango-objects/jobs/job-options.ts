@@ -40,7 +40,7 @@ export interface JobOptions {
   readonly retries?: number | undefined;
   /**
    * The delay before the first retry, in milliseconds. The delay doubles with each retry, up to
-   * `backoffMsMax`.
+   * `backoffMsMax`. The retry of a repeating job is never later than its next run.
    * @default `1000`
    */
   readonly backoffMs?: number | undefined;
@@ -67,6 +67,7 @@ export interface JobOptions {
   readonly cron?: string | undefined;
   /**
    * The IANA time zone of `cron`, such as `'America/New_York'`. The zone of the machine is never used.
+   * Ambiguous abbreviations, such as `'BST'`, are rejected.
    * @default `'UTC'`
    */
   readonly timeZone?: string | undefined;
@@ -80,7 +81,7 @@ export interface JobOptions {
   readonly group?: string | undefined;
   /**
    * How long a finished job and the value that its function returned are retained, in milliseconds, at
-   * least 1.
+   * least 1. A job that has failed permanently is retained for at least this long.
    * @default A finished job is removed at once.
    */
   readonly keepMs?: number | undefined;

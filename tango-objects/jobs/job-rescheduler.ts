@@ -1,8 +1,8 @@
 /**
  * Repairs the schedules of a queue on which this thread works. It moves the jobs and the rate limit after the
- * clock was set back (job-timing.ts), and resumes the cron jobs whose next run another thread could not compute.
+ * clock was set back (job-timing.ts), and resumes the cron jobs that another thread could not schedule.
  */
-import { performance } from '../../shared-memory/real-time.ts';
+import type { Clock } from './job-deadline.ts';
 import { nextAtOf, occurrenceAfter } from './job-endings.ts';
 import type { JobEntry } from './job-entry.ts';
 import { type Operation, RESCHEDULE, REWIND_STARTS } from './job-operation.ts';
@@ -18,12 +18,14 @@ const PAUSE_MS = 1000;
 
 export class JobRescheduler<T> {
   readonly #context: JobsContext<T>;
+  readonly #clock: Clock;
   /** The jobs that this thread cannot schedule either, and has reported. */
   readonly #reported = new WeakSet<JobEntry<T>>();
   /** The earliest time for the next repair, by the monotonic clock. Infinity during a repair. */
   #readyAtMs = 0;
 
-  constructor(context: JobsContext<T>) {
+  constructor(context: JobsContext<T>, clock: Clock) {
+    this.#clock = clock;
     this.#context = context;
   }
 
@@ -32,10 +34,10 @@ export class JobRescheduler<T> {
     const table = this.#context.table();
     const isNeeded =
       isAhead(table.latestSetAt, now) || table.hasUnscheduled || isRateAhead(table, now);
-    if (!isNeeded || performance.now() < this.#readyAtMs) return;
+    if (!isNeeded || this.#clock.now() < this.#readyAtMs) return;
     this.#readyAtMs = Number.POSITIVE_INFINITY;
     const pause = (): void => {
-      this.#readyAtMs = performance.now() + PAUSE_MS;
+      this.#readyAtMs = this.#clock.now() + PAUSE_MS;
     };
     // If a write fails, a later check repeats it. work() learns of a permanent error from its own calls.
     Promise.resolve()

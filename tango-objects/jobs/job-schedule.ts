@@ -67,7 +67,7 @@ export function mergeSuccessor<T>(job: JobEntry<T>, now: number): JobEntry<T> {
   return replaceWaitingJob({ ...job, next: undefined }, next, now, true);
 }
 
-/** Returns a waiting job that is added again. A repeating job is first adapted to the adding thread's clock. */
+/** Returns a waiting job that is added again. A repeating job is first adapted to the clock of the add. */
 export function resubmitted<T>(current: JobEntry<T>, added: JobSpec<T>, now: number): JobEntry<T> {
   let job = restored(current, now);
   if (added.timing !== undefined && repeats(job.terms) && isSameSchedule(job.terms, added.terms)) {

@@ -50,22 +50,14 @@ import {
 import { checkUnambiguous } from './job-cron.ts';
 import { hasEffect } from './job-effects.ts';
 import { jobsGrowth } from './job-growth.ts';
+import { type JobObservers, notifyObservers } from './job-observers.ts';
 import {
-  ABANDON,
-  COMPLETE,
   DELETE,
   EXPIRE,
-  FLAG_THREADS,
-  LEAVE,
   limitOperation,
   type Operation,
-  POSTPONE,
-  RECOVER,
-  REJECT,
   RUN_NOW,
-  readOperation,
   SET_PAUSED,
-  STOP_THREADS,
   type Submit,
   submitOperation,
   TAKE,
@@ -75,7 +67,7 @@ import { checkJob, checkKey, checkLimit, type JobLimit, type JobOptions } from '
 import { outcomeOf, shortened } from './job-overflow.ts';
 import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
 import { JobRescheduler } from './job-rescheduler.ts';
-import { applyOperation, type JobResult, runOfOperation } from './job-rules.ts';
+import { applyOperation, type JobResult } from './job-rules.ts';
 import { scheduleOf } from './job-schedule.ts';
 import { JobSweeper } from './job-sweeper.ts';
 import { JobTable } from './job-table.ts';
@@ -129,6 +121,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   readonly #workers: JobWorkers<T>;
   readonly #results: ResultWaiters<T>;
   readonly #sweeper: JobSweeper<T>;
+  readonly #observers: JobObservers<T>;
   #table = new JobTable<T>();
   /**
    * A generated key is `#keyPrefix` plus the counter `#generatedKeys`. The prefix contains the time and the
@@ -160,9 +153,16 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       durably: (call) => binding.withDurability('commit', call),
     };
     this.#running = new RunningJobs(this.#context);
-    this.#workers = new JobWorkers(this.#context, this.#running, new JobRescheduler(this.#context));
+    const rescheduler = new JobRescheduler(this.#context, this.#running.clock);
+    this.#workers = new JobWorkers(this.#context, this.#running, rescheduler);
     this.#results = new ResultWaiters(this.#context);
     this.#sweeper = new JobSweeper(this.#context, binding, this);
+    this.#observers = {
+      running: this.#running,
+      results: this.#results,
+      sweeper: this.#sweeper,
+      watchThreads: () => this.#sessions?.watch(this),
+    };
   }
 
   /**
@@ -504,42 +504,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   protected apply(stored: Operation<T>, { position }: ApplyContext): JobResult<T> {
     const result = applyOperation(this.#table, stored);
-    if (position === SPECULATIVE_POSITION) return result;
-    const operation = readOperation<T>(stored);
-    const [code, subject] = operation;
-    switch (code) {
-      case COMPLETE:
-      case ABANDON:
-      case POSTPONE:
-        if (result) this.#running.ended(runOfOperation(operation), code);
-        this.#sweeper.watch();
-        break;
-      case REJECT:
-        this.#sweeper.watch();
-        break;
-      case DELETE:
-        this.#running.checkSoon([subject]);
-        break;
-      case RECOVER:
-        this.#running.checkSoon(operation[3]);
-        this.#sweeper.watch();
-        this.#results.check();
-        break;
-      case STOP_THREADS:
-        this.#running.checkSoon();
-        this.#sessions?.watch(this);
-        this.#results.check();
-        break;
-      case LEAVE:
-      case EXPIRE:
-        this.#results.check();
-        break;
-      case TAKE:
-      case TAKE_ISOLATED:
-      case FLAG_THREADS:
-        this.#sessions?.watch(this);
-    }
-    if (typeof subject === 'string') this.#results.check(subject);
+    if (position !== SPECULATIVE_POSITION) notifyObservers(this.#observers, stored, result);
     return result;
   }
 

@@ -1,4 +1,4 @@
-/** Tests wrong clocks, schedules that cannot be evaluated, and outcomes at the data limit, with real workers. */
+/** Tests wrong clocks, schedules that cannot be evaluated, and outcomes at the data limit. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { until, within } from '../../../shared-memory/testing/within.ts';
