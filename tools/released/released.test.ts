@@ -6,7 +6,8 @@ import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { someOf } from '../../shared-memory/testing/amounts.ts';
+import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
+import { runExamples } from '../docs/api/run-examples.ts';
 import { ROOT, testPages } from '../docs/test-pages.ts';
 
 const FOLDER = 'tools/released';
@@ -14,7 +15,7 @@ const FOLDER = 'tools/released';
 const released = suite('released');
 
 /** The commits whose types and flags are recorded. */
-const COMMITS = ['043dbf7', '51ba2f9'];
+const COMMITS = ['043dbf7', '51ba2f9', 'd4e95d9'];
 const PAGES = [
   '419e9ec',
   '419e9ec-examples',
@@ -22,7 +23,13 @@ const PAGES = [
   '51ba2f9-examples',
 ];
 /** The programs of these pages run only in the long run. */
-const SLOW_PAGES = ['51ba2f9-adapters', '51ba2f9-moving'];
+const SLOW_PAGES = [
+  '51ba2f9-adapters',
+  '51ba2f9-moving',
+  'd4e95d9-adapters',
+  'd4e95d9-examples',
+  'd4e95d9-moving',
+];
 
 /**
  * An error may have a code that is newer than a release. The pages check separately that TangoErrorCode still
@@ -53,6 +60,14 @@ testPages(
   (programs, path) => someOf(programs, SLOW_PAGES.some((name) => path.includes(name)) ? 0 : 1),
   addTypes,
 );
+
+inLongRun(released)('the examples of the API reference of d4e95d9 run', async () => {
+  const path = `${FOLDER}/d4e95d9-api.md`;
+  const fences = readFileSync(join(ROOT, path), 'utf8').match(/^```js\n[\s\S]*?^```$/gm) ?? [];
+  assert.ok(fences.length > 0, 'the page has examples');
+  const examples = fences.map((text, i) => ({ label: `${path}: example ${i + 1}`, text }));
+  assert.equal(await runExamples(examples), []);
+});
 
 for (const commit of COMMITS) {
   const flags: Record<string, string[]> = JSON.parse(
