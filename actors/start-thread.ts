@@ -107,6 +107,11 @@ export function requirePackage(name: string): unknown {
   }
 }
 
+// Never called. File tracers follow this import, which webpack is told to skip. As a property of a function
+// that is in use, it survives the removal of unused code.
+requirePackage.tracedFiles = (): Promise<unknown> =>
+  import(/* webpackIgnore: true */ /* turbopackIgnore: false */ '../actors/traced-files.cts');
+
 export function isMissingModule(error: unknown): boolean {
   const { code } = (error ?? {}) as NodeJS.ErrnoException;
   return code === 'MODULE_NOT_FOUND' || code === 'ERR_MODULE_NOT_FOUND';

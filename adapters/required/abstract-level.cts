@@ -6,4 +6,4 @@ export type * from '../abstract-level.ts' with { 'resolution-mode': 'import' };
 export declare const TangoLevel: typeof esm.TangoLevel;
 export type TangoLevel<K = string, V = string> = esm.TangoLevel<K, V>;
 
-module.exports = require('./load.cjs')('../abstract-level.js');
+module.exports = require('./load.cjs')(require.resolve('../abstract-level.js'));

@@ -10,4 +10,4 @@ export declare function createKeyv(
   ...args: Parameters<typeof esm.createKeyv>
 ): Cache['stores'][number];
 
-module.exports = require('./load.cjs')('../cache-manager.js');
+module.exports = require('./load.cjs')(require.resolve('../cache-manager.js'));

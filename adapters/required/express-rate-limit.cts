@@ -5,4 +5,4 @@ export type * from '../express-rate-limit.ts' with { 'resolution-mode': 'import'
 
 export declare const store: typeof esm.store;
 
-module.exports = require('./load.cjs')('../express-rate-limit.js');
+module.exports = require('./load.cjs')(require.resolve('../express-rate-limit.js'));

@@ -5,4 +5,4 @@ export type * from '../express-session.ts' with { 'resolution-mode': 'import' };
 
 export declare const store: typeof esm.store;
 
-module.exports = require('./load.cjs')('../express-session.js');
+module.exports = require('./load.cjs')(require.resolve('../express-session.js'));

@@ -5,4 +5,4 @@ export type * from '../fastify-rate-limit.ts' with { 'resolution-mode': 'import'
 
 export declare const store: typeof esm.store;
 
-module.exports = require('./load.cjs')('../fastify-rate-limit.js');
+module.exports = require('./load.cjs')(require.resolve('../fastify-rate-limit.js'));

@@ -5,4 +5,4 @@ export type * from '../fastify-session.ts' with { 'resolution-mode': 'import' };
 
 export declare const store: typeof esm.store;
 
-module.exports = require('./load.cjs')('../fastify-session.js');
+module.exports = require('./load.cjs')(require.resolve('../fastify-session.js'));

@@ -5,4 +5,4 @@ export type * from '../keyv.ts' with { 'resolution-mode': 'import' };
 
 export declare const store: typeof esm.store;
 
-module.exports = require('./load.cjs')('../keyv.js');
+module.exports = require('./load.cjs')(require.resolve('../keyv.js'));

@@ -36,6 +36,8 @@ await build({
   target: 'node20',
   format: 'esm',
   packages: 'external',
+  // The import of traced-files.cjs has to stay as it is, for file tracers.
+  external: ['*.cjs'],
   outbase: 'dist',
   outdir: 'dist',
   allowOverwrite: true,
