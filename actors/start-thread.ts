@@ -81,7 +81,7 @@ const MODULE_URL: string | undefined = import.meta.url;
 /**
  * Returns the URL of a thread's entry module, such as `runtime/log-worker`. It relies on this module being
  * one folder below the root in the sources, in dist and in the package's own bundle. Throws ERR_UNSUPPORTED
- * in an application's CommonJS bundle.
+ * in an application's CommonJS bundle. For file tracers, the module must be listed in traced-files.cts.
  */
 export function threadEntry(name: string): URL {
   if (MODULE_URL === undefined) throw bundledError();
@@ -96,7 +96,7 @@ export function commonJsEntry(name: string): string {
 /**
  * Loads a CommonJS package with require(). An import would first parse the whole package, which takes
  * longer than running it. Bundlers also cannot see this call, so bundling succeeds and the application gets
- * bundledError() at run time.
+ * bundledError() at run time. For file tracers, every `name` must also be listed in traced-files.cts.
  */
 export function requirePackage(name: string): unknown {
   if (MODULE_URL === undefined) throw bundledError();
@@ -120,7 +120,7 @@ export function isMissingModule(error: unknown): boolean {
 export function bundledError(cause?: unknown): TangoError {
   const text =
     'tangolog cannot find the files from which it starts its threads. Exclude the package from the ' +
-    'bundle (esbuild: --external:tangolog; Next.js: serverExternalPackages, and for a standalone ' +
-    'server outputFileTracingIncludes) and install it next to the bundle; see docs/start/install.md';
+    'bundle (esbuild: --external:tangolog; Next.js: serverExternalPackages) and install it next to ' +
+    'the bundle; see docs/start/install.md';
   return new TangoError('ERR_UNSUPPORTED', text, { cause });
 }

@@ -26,7 +26,7 @@ export interface Import {
 
 const SKIPPED_FOLDERS: ReadonlySet<string> = new Set(['node_modules', 'dist', 'coverage']);
 
-/** Reads every .ts and .md file below `root`, except in hidden folders and SKIPPED_FOLDERS. */
+/** Reads every .ts, .cts and .md file below `root`, except in hidden folders and SKIPPED_FOLDERS. */
 export function readSourceTree(root: string): SourceTree {
   const tree = new Map<string, string>();
   const visit = (folder: string): void => {
@@ -34,7 +34,7 @@ export function readSourceTree(root: string): SourceTree {
       const path = join(folder, entry.name);
       if (entry.isDirectory()) {
         if (!SKIPPED_FOLDERS.has(entry.name) && !entry.name.startsWith('.')) visit(path);
-      } else if (/\.(ts|md)$/.test(entry.name)) {
+      } else if (/\.(c?ts|md)$/.test(entry.name)) {
         tree.set(relative(root, path).split(sep).join('/'), readFileSync(path, 'utf8'));
       }
     }

@@ -18,7 +18,7 @@ export interface Base {
 
 export const FIRST_BASE: Base = { revision: 0, position: 0, batches: 0 };
 
-/** The stored form of Base. `format` stops the processes of earlier formats, and is absent before format 3. */
+/** The stored form of Base. `format` stops processes of earlier formats, and is absent before format 3. */
 export interface BaseJson extends Base {
   readonly format?: number;
 }
