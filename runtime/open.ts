@@ -12,7 +12,7 @@ import { Attachment, Registrar } from '../actors/registrar.ts';
 import { threadEntry } from '../actors/start-thread.ts';
 import { MonitorConnection, monitorLocation } from '../actors/watch.ts';
 import { abortedError, checkKeys } from '../common/arguments.ts';
-import { throwIfBun } from '../common/other-runtimes.ts';
+import { throwIfOldBun } from '../common/other-runtimes.ts';
 import { TangoError } from '../common/tango-error.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
@@ -59,7 +59,7 @@ export async function open(options: OpenOptions = {}): Promise<Tango> {
 
 /** Like open(), for a subclass of Tango. */
 export async function openAs<T extends Tango>(Type: ClassOf<T>, options: OpenOptions): Promise<T> {
-  throwIfBun();
+  throwIfOldBun();
   const backend = await openBackend(options, async (source, etcd) => {
     const tango = await openWith(Type, source);
     try {

@@ -21,7 +21,8 @@
  *
  * The high bits of an incarnation are the process number, so incarnations are unique across the cluster.
  */
-import { monotonicMs } from './real-time.ts';
+import { THREADS_SHARE_HRTIME } from '../common/other-runtimes.ts';
+import { monotonicMs, sharedMs } from './real-time.ts';
 import { isEarlierSession } from './view-table.ts';
 import { CACHE_LINE_BYTES, loadLong, raiseLong, storeLong, WORD_BYTES } from './words.ts';
 
@@ -168,7 +169,7 @@ export class ProcessTable {
 
   /** Returns true if other processes may consider this one dead, and may have taken over its locks. */
   isCutOff(): boolean {
-    return monotonicMs() * 1000 >= loadLong(this.#longs, 0);
+    return sharedMs() * 1000 >= loadLong(this.#longs, 0);
   }
 
   /**
@@ -176,7 +177,8 @@ export class ProcessTable {
    * writes the table may call it.
    */
   setSafeUntil(ms: number): void {
-    storeLong(this.#longs, 0, Math.floor(ms * 1000));
+    const untilMs = THREADS_SHARE_HRTIME ? ms : sharedMs() + ms - monotonicMs();
+    storeLong(this.#longs, 0, Math.floor(untilMs * 1000));
   }
 
   #read(): ReportsByProcess {

@@ -9,6 +9,7 @@
  * in a test framework or in a program that closes its log, would assume that the process is exiting.
  */
 import { isMainThread } from 'node:worker_threads';
+import { LISTS_ACTIVE_RESOURCES } from '../../common/other-runtimes.ts';
 import { stackOf } from '../../common/tango-error.ts';
 import { clearInterval, setInterval, type Timer } from '../../shared-memory/real-time.ts';
 
@@ -118,6 +119,7 @@ function areOthersHeld(): boolean {
 
 /** Returns whether this thread has no active resource, as listed by Node, that could run code by itself. */
 function isIdle(): boolean {
+  if (!LISTS_ACTIVE_RESOURCES) return false;
   // Count the streams FIRST: accessing a standard stream creates it, which changes the list below.
   const idleStreams = isMainThread ? standardStreams() : 0;
   const left = process.getActiveResourcesInfo().filter((resource) => resource !== 'CloseReq');

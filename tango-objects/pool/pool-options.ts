@@ -10,6 +10,7 @@ import {
   type WorkerOptions,
 } from 'node:worker_threads';
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
+import { throwIfBun } from '../../common/other-runtimes.ts';
 import { TangoError } from '../../common/tango-error.ts';
 
 export const POOL_THREADS_MAX = 1024;
@@ -188,6 +189,7 @@ function checkLimits(limits: ResourceLimits): void {
   for (const [name, value] of Object.entries(limits)) {
     if (value === undefined) continue;
     if (typeof value !== 'number' || !(value > 0)) throw invalid(name, value, 'a positive number');
+    throwIfBun(`resourceLimits.${name}`, 'Bun ignores the limits of a thread');
   }
 }
 

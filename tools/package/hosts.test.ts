@@ -8,7 +8,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 
-const BUN = `process.versions.bun = '1.3.11';
+const BUN = `process.versions.bun = '1.4.5';
   Object.defineProperty(performance, 'now', { value: performance.now });
   delete Object.getPrototypeOf(performance).now;`;
 
@@ -41,11 +41,17 @@ async function runIn(host: string, program: string): Promise<{ lines: string[]; 
 
 const hosts = suite('hosts');
 
-hosts('Bun can import the package, and open() rejects before it creates a file', async () => {
-  const { lines, files } = await runIn(BUN, "await tell(() => open({ directory: 'data' }));");
-  assert.match(lines[0], /^ERR_UNSUPPORTED tangolog needs Node.*bun=1.3.11$/);
-  assert.equal(files, []);
-});
+hosts(
+  'an old Bun can import the package, and open() rejects before it creates a file',
+  async () => {
+    const { lines, files } = await runIn(BUN, "await tell(() => open({ directory: 'data' }));");
+    assert.match(
+      lines[0],
+      /^ERR_UNSUPPORTED tangolog needs Bun 1.5.0 or later.*bun=1.4.5; upgrade/,
+    );
+    assert.equal(files, []);
+  },
+);
 
 hosts('in Deno, pools, kill, disk and etcd are rejected, and the log keeps working', async () => {
   const program = `const tango = await open(small);
