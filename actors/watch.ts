@@ -12,7 +12,9 @@
  * Data that was written to the socket stays readable after the writer dies. So once a thread has sent its
  * introduction, its death cannot be missed, even if the monitor has not accepted the connection yet.
  */
+import { closeSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
+import type { DescriptorTable } from '../shared-memory/descriptor-table.ts';
 import { clearTimeout, setTimeout, type Timer } from '../shared-memory/real-time.ts';
 import type { ThreadIndex, ThreadTable } from '../shared-memory/thread-table.ts';
 import { isFileMissing, listen, readLine, type SocketAddress } from './local-socket.ts';
@@ -34,13 +36,14 @@ export interface MonitorLocation {
   readonly address: SocketAddress;
   readonly threads: ThreadTable;
   readonly monitor: ThreadIndex;
+  readonly descriptors?: DescriptorTable | undefined;
 }
 
 export function monitorLocation(
-  { threads, sizes }: LogMemory,
+  { threads, sizes, descriptors }: LogMemory,
   address: SocketAddress,
 ): MonitorLocation {
-  return { address, threads, monitor: sizes.actorThreads - 1 };
+  return { address, threads, monitor: sizes.actorThreads - 1, descriptors };
 }
 
 /**
@@ -55,7 +58,7 @@ function pathOf({ address, threads, monitor }: MonitorLocation): string {
  * rejects with ERR_UNSUPPORTED if it cannot listen.
  */
 export function watchThreads(location: MonitorLocation): Promise<void> {
-  const { address, threads } = location;
+  const { address, threads, descriptors } = location;
   const server = createServer((socket) => {
     socket.unref();
     socket.on('error', () => socket.destroy());
@@ -64,6 +67,7 @@ export function watchThreads(location: MonitorLocation): Promise<void> {
       if (introduction?.secret !== address.secret) return void socket.destroy();
       socket.once('close', () => {
         const { thread, incarnation } = introduction;
+        for (const descriptor of descriptors?.take(incarnation) ?? []) closeSync(descriptor);
         threads.markExited(thread, incarnation);
         threads.wakeAll();
       });
@@ -111,6 +115,8 @@ export class MonitorConnection {
   /** Disconnects. Call it after the thread's last write to shared memory, and BEFORE releasing its index. */
   leave(): void {
     this.#left = true;
+    // BEFORE disconnecting, so that the monitor does not close the files of a thread that still runs.
+    this.#location.descriptors?.take(this.#incarnation);
     clearTimeout(this.#retry);
     this.#socket?.destroy();
     this.#onIntroduced();

@@ -10,23 +10,30 @@ import { AsyncResource } from 'node:async_hooks';
 import { performance as nodePerformance } from 'node:perf_hooks';
 import nodeTimers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
+import { LISTS_ACTIVE_RESOURCES, THREADS_SHARE_HRTIME } from '../common/other-runtimes.ts';
 
-/** Methods are taken from the prototypes, because fakes replace them only on the instances. */
-const schedulerMethods = Object.getPrototypeOf(scheduler) as typeof scheduler;
-const performanceMethods = Object.getPrototypeOf(nodePerformance) as typeof nodePerformance;
+/** Prefers the method of the prototype, because fakes replace it only on the instance. Bun has none there. */
+function realMethod<T extends object, Name extends keyof T>(object: T, name: Name): T[Name] {
+  return (Object.getPrototypeOf(object)[name] ?? object[name]).bind(object);
+}
 
 export const performance = {
-  // Bun defines now() only on the instance. It must be able to reach open(), which reports a clear error.
-  now: (performanceMethods.now ?? nodePerformance.now).bind(nodePerformance) as () => number,
+  now: realMethod(nodePerformance, 'now'),
   eventLoopUtilization: nodePerformance.eventLoopUtilization,
 };
 
 const hrtime = process.hrtime.bigint;
 
-/** Returns milliseconds on a clock that all threads share. The origin of performance.now() is per thread. */
+/**
+ * Returns milliseconds on a clock that all threads share, except in Bun. The origin of performance.now() is
+ * always per thread.
+ */
 export function monotonicMs(): number {
   return Number(hrtime()) / 1e6;
 }
+
+/** A clock that all threads share: monotonicMs(), or in Bun the system time. */
+export const sharedMs = THREADS_SHARE_HRTIME ? monotonicMs : Date.now;
 
 export interface Timer {
   ref(): Timer;
@@ -38,8 +45,13 @@ type Callback = (nothing?: void) => void;
 
 const noop = (): void => {};
 
-/** Detects fake timers: unlike real ones, they do not appear among Node's active resources. */
+/**
+ * Detects fake timers: unlike real ones, they do not appear among Node's active resources. Bun lists no
+ * resources, but its real timers are native functions.
+ */
 function isFaked({ setTimeout, clearTimeout, setImmediate, clearImmediate }: typeof nodeTimers) {
+  if (!LISTS_ACTIVE_RESOURCES)
+    return [setTimeout, setImmediate].some((start) => !String(start).includes('[native code]'));
   const countTimers = (): number =>
     process.getActiveResourcesInfo().filter((type) => /^(Timeout|Immediate)$/.test(type)).length;
   const before = countTimers();
@@ -79,7 +91,8 @@ function schedule(callback: Callback, ms: number, repeats: boolean): ScheduledTi
       callback();
     };
     const leftMs = Math.max(1, dueMs - performance.now());
-    schedulerMethods.wait.call(scheduler, leftMs, { ref, signal }).then(fire, noop);
+    const options = { ref, signal };
+    realMethod(scheduler, 'wait')(leftMs, options).then(fire, noop);
     return timer;
   };
   const timer = { ref: () => wait(true), unref: () => wait(false), clear };
@@ -91,7 +104,7 @@ const schedulerTimers = {
   setTimeout: (callback: Callback, ms: number): Timer => schedule(callback, ms, false),
   setInterval: (callback: Callback, ms: number): Timer => schedule(callback, ms, true),
   clearTimeout: (timer?: Timer): void => (timer as ScheduledTimer | undefined)?.clear(),
-  setImmediate: (callback: Callback) => schedulerMethods.yield.call(scheduler).then(callback),
+  setImmediate: (callback: Callback) => realMethod(scheduler, 'yield')().then(callback),
 };
 
 // Copy the functions, because fakes that are installed later replace the properties of the module.

@@ -49,6 +49,7 @@ const EXCLUSIVE_ATTEMPTS_MAX = 20;
 
 /** One thread's access to the write lock of a shared store. */
 export interface WriteLock {
+  readonly descriptor: number;
   /** Takes the write lock, or returns false if another thread of any process has it. */
   tryLock(): boolean;
   unlock(): void;
@@ -192,6 +193,7 @@ export function sleepOneMs(): Promise<void> {
 
 function writeLockOn(descriptor: number, range: ByteRange, close: WriteLock['close']): WriteLock {
   return {
+    descriptor,
     tryLock: () => tryLockRange(descriptor, range),
     unlock: () => unlockRange(descriptor, range),
     close,

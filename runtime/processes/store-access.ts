@@ -34,6 +34,8 @@ export interface SharedStoreLocation extends StoreLocation {
 export interface StoreAccess {
   readonly store: StoreFile;
   readonly isCurrentFile: FileCheck;
+  /** The descriptors that close() closes. See descriptor-table.ts. */
+  readonly descriptors?: readonly number[];
   /** Takes the write lock, or returns false if another thread of any process has it. */
   tryLock(): boolean;
   unlock(): void;
@@ -87,6 +89,7 @@ export async function openStoreAccess(
     return {
       store: { file, shape: readHeader(file, STORE_NAME).shape },
       isCurrentFile: fileCheck(path, location.file),
+      descriptors: [...new Set([...handles.map(({ fd }) => fd), writeLock.descriptor])],
       tryLock: writeLock.tryLock,
       unlock: writeLock.unlock,
       nap,

@@ -68,6 +68,8 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
     const cursor = new BatchCursor(store.file, store.shape);
     this.#client = client;
     this.#access = access;
+    for (const descriptor of access.descriptors ?? [])
+      memory.descriptors?.add(client.incarnation, descriptor);
     this.cursor = cursor;
     this.writer = new StoreWriter({
       store,
@@ -265,6 +267,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
     if (this.isClosed) return;
     this.isClosed = true;
     this.#watcher.close();
+    this.#client.memory.descriptors?.take(this.#client.incarnation);
     this.#access.close();
   }
 
