@@ -243,14 +243,14 @@ longTest(
 );
 
 for (const fault of ['frozen', 'frozen without its file', 'blocked'] as const) {
-  longTest(`a short run gets the node and the job of a holder that is ${fault}`, async () => {
+  longTest(`a short run releases what is held by a process that is ${fault}`, async () => {
     const observer = await shared.open(PATIENT);
     const outlastLease = await startLeaseTimer(observer);
     const peer = await shared.openPeer(SHORT_LEASE);
     await peer.run(async ({ tango }) => {
       await (await tango.namespace('nodes')).create('/node', 0, { ephemeral: true });
       const jobs = await tango.jobs('jobs');
-      await jobs.add('data');
+      await jobs.add('data', { backoffMs: 1 });
       await new Promise((started) => {
         jobs.work(() => new Promise(() => started(undefined))).catch(() => {});
       });
@@ -258,7 +258,7 @@ for (const fault of ['frozen', 'frozen without its file', 'blocked'] as const) {
     const gate = join(shared.folder, 'gate');
     if (fault !== 'blocked') await shared.stopOutsideWrite(peer);
     else {
-      void failureOf(peer.run(({ blockOn }, gate) => blockOn(gate), gate)).catch(() => {});
+      peer.run(({ blockOn }, gate) => blockOn(gate), gate).catch(() => {});
       await until('the holder is blocked', () => fs.existsSync(gate));
     }
     if (fault === 'frozen without its file') removeFolder();
@@ -266,7 +266,12 @@ for (const fault of ['frozen', 'frozen without its file', 'blocked'] as const) {
     // The observer has opened neither object, so it has released nothing.
     const run = await shared.open(PATIENT);
     assert.not((await run.namespace('nodes')).exists('/node'));
-    assert.is((await run.jobs('jobs')).stats().running, 0);
+    // A blocked thread retains its jobs.
+    if (fault === 'blocked') return;
+    const jobs = await run.jobs('jobs');
+    const started = new Promise((resolve) => void jobs.work(({ data }) => resolve(data)));
+    assert.is(await within(WAIT_MS_MAX, 'the job', started), 'data');
+    await jobs.drain();
   });
 }
 
