@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import type { TangoSnapshot } from '../../tango-objects/tango-snapshot.ts';
 import { codeOf, OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
@@ -75,34 +76,37 @@ async function check(from: Tango | TangoSnapshot): Promise<void> {
   deepStrictEqual(ledgers.read(0), KEYS.slice(5, 7));
 }
 
-test('views, feeds, snapshots, tables, a reopened store and an import return the same types', async () => {
-  const [directory, copy] = [join(root, 'store'), join(root, 'copy')];
-  const tango = await logs.openWithThreads({ directory, durability: 'later' });
-  await fill(tango);
-  await tango.upgrade([() => {}]);
-  await check(tango);
-  await check(await tango.at(await tango.sync()));
-  const changes: unknown[] = [];
-  for await (const { updates } of tango.changes({
-    from: 0,
-    to: await tango.sync(),
-    objects: ['sorted'],
-  }))
-    changes.push(...updates.map(({ operation }) => operation));
-  deepStrictEqual(
-    changes,
-    KEYS.map((key) => ({ set: key, value: VALUE })),
-  );
-  await tango.forget(await tango.checkpoint());
-  await check(await logs.attach(tango));
-  await importStore(copy, Readable.from(tango.export(), { objectMode: false }));
-  await logs.close();
-  for (const path of [directory, copy]) {
-    await using reopened = await open({ directory: path });
-    await check(reopened);
-    await reopened.upgrade([() => assert.unreachable('the step ran again')]);
-  }
-});
+inLongRun(test)(
+  'views, feeds, snapshots, tables, a reopened store and an import return the same types',
+  async () => {
+    const [directory, copy] = [join(root, 'store'), join(root, 'copy')];
+    const tango = await logs.openWithThreads({ directory, durability: 'later' });
+    await fill(tango);
+    await tango.upgrade([() => {}]);
+    await check(tango);
+    await check(await tango.at(await tango.sync()));
+    const changes: unknown[] = [];
+    for await (const { updates } of tango.changes({
+      from: 0,
+      to: await tango.sync(),
+      objects: ['sorted'],
+    }))
+      changes.push(...updates.map(({ operation }) => operation));
+    deepStrictEqual(
+      changes,
+      KEYS.map((key) => ({ set: key, value: VALUE })),
+    );
+    await tango.forget(await tango.checkpoint());
+    await check(await logs.attach(tango));
+    await importStore(copy, Readable.from(tango.export(), { objectMode: false }));
+    await logs.close();
+    for (const path of [directory, copy]) {
+      await using reopened = await open({ directory: path });
+      await check(reopened);
+      await reopened.upgrade([() => assert.unreachable('the step ran again')]);
+    }
+  },
+);
 
 for (const isTable of [false, true]) {
   test(`a Buffer and a Uint8Array are one key of a sorted map: isTable=${isTable}`, async () => {
@@ -143,18 +147,21 @@ for (const isTable of [false, true]) {
   });
 }
 
-test('an import rejects a hidden name, except for the count of upgrade steps', async () => {
-  const lines = [
-    { object: '\0locks', class: 'map' },
-    { object: '\0locks', class: 'register' },
-    { object: '\0locks', class: 'locks', state: '' },
-    { object: '\0upgrades', class: 'set' },
-  ];
-  for (const line of lines) {
-    const source = Readable.from([Buffer.from(`${JSON.stringify(line)}\n`)]);
-    const error = await importStore(join(root, 'rejected'), source).catch(String);
-    assert.match(error as string, /line 1: the name is reserved/);
-  }
-});
+inLongRun(test)(
+  'an import rejects a hidden name, except for the count of upgrade steps',
+  async () => {
+    const lines = [
+      { object: '\0locks', class: 'map' },
+      { object: '\0locks', class: 'register' },
+      { object: '\0locks', class: 'locks', state: '' },
+      { object: '\0upgrades', class: 'set' },
+    ];
+    for (const line of lines) {
+      const source = Readable.from([Buffer.from(`${JSON.stringify(line)}\n`)]);
+      const error = await importStore(join(root, 'rejected'), source).catch(String);
+      assert.match(error as string, /line 1: the name is reserved/);
+    }
+  },
+);
 
 test.run();
