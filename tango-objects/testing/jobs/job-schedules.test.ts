@@ -1,6 +1,7 @@
 /** Tests wrong clocks, schedules that cannot be evaluated, and outcomes at the data limit. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { EXPIRED } from '../../export/class-lines.ts';
 import { classOfLine } from '../../export/classes.ts';
@@ -140,22 +141,26 @@ const OUTCOMES: Record<string, (job: Job) => unknown> = {
 };
 
 for (const [name, handler] of Object.entries(OUTCOMES)) {
-  test(`kept ${name} stay within the data limit, and every job ends`, async () => {
-    const tango = await logs.open(SMALL);
-    const jobs = await tango.jobs('jobs');
-    const options = { keepMs: DAY, retries: 0 };
-    const keys = await Promise.all(Array.from({ length: 90 }, () => jobs.add(0, options)));
-    works.push(jobs.work(handler));
-    const ended = Promise.allSettled(keys.map((key) => jobs.result(key)));
-    const last = (await within(TIMEOUT_MS, 'the results', ended)).at(-1)!;
-    await tango.checkpoint();
-    const { used, limit } = tango.stats().memory;
-    assert.ok(used < 1.15 * limit, `used=${used}, limit=${limit}`);
-    assert.is(await codeOf(() => jobs.add(LARGE + LARGE)), 'ERR_LOG_FULL');
-    const error = last.status === 'rejected' ? last.reason.message : '';
-    if (name.startsWith('results')) assert.match(error, "the job's result cannot be stored");
-    if (name.startsWith('errors')) assert.match(error, /^Error: x+…$/);
-  });
+  const isShort = name === 'results' || name === 'errors';
+  (isShort ? test : inLongRun(test))(
+    `kept ${name} stay within the data limit, and every job ends`,
+    async () => {
+      const tango = await logs.open(SMALL);
+      const jobs = await tango.jobs('jobs');
+      const options = { keepMs: DAY, retries: 0 };
+      const keys = await Promise.all(Array.from({ length: 90 }, () => jobs.add(0, options)));
+      works.push(jobs.work(handler));
+      const ended = Promise.allSettled(keys.map((key) => jobs.result(key)));
+      const last = (await within(TIMEOUT_MS, 'the results', ended)).at(-1)!;
+      await tango.checkpoint();
+      const { used, limit } = tango.stats().memory;
+      assert.ok(used < 1.15 * limit, `used=${used}, limit=${limit}`);
+      assert.is(await codeOf(() => jobs.add(LARGE + LARGE)), 'ERR_LOG_FULL');
+      const error = last.status === 'rejected' ? last.reason.message : '';
+      if (name.startsWith('results')) assert.match(error, "the job's result cannot be stored");
+      if (name.startsWith('errors')) assert.match(error, /^Error: x+…$/);
+    },
+  );
 }
 
 test.run();

@@ -10,7 +10,7 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a retry does not hold its group back',
     file: 'tango-objects/jobs/job-group',
-    edits: [['rank === BEGUN.priority', 'false']],
+    edits: [[' && !hasBegun(job) &&', ' &&']],
     seenBy: [TABLE, 'holds its group back only during a run'],
   },
   {
