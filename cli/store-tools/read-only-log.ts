@@ -7,6 +7,7 @@ import type { JournalFile } from '../../runtime/journal/journal-folder.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
 import { RECOVER_REMEDY } from '../../runtime/journal/store-damage.ts';
 import { Snapshot } from '../../runtime/objects/history/history.ts';
+import { isTrimmedError } from '../../runtime/objects/records/entry-loader.ts';
 import { openWith } from '../../runtime/open.ts';
 import { Tango } from '../../runtime/tango.ts';
 import { assert } from '../../shared-memory/assert.ts';
@@ -39,7 +40,7 @@ export async function withReadOnlyStore<T>(
   using inPlace = new ReadOnlyStore(directory, options);
   if (!(await inPlace.mayHaveChanged())) {
     try {
-      const result = await readStore(inPlace, use);
+      const result = await readStore(inPlace, use, verifiesAll);
       // The result is valid even if a process has opened the store meanwhile, because entries are verified as
       // they are read. Only an incomplete last batch is ambiguous: it may be a write in progress.
       if (inPlace.contents.cutBytes === 0 || !mayRepeat() || !(await inPlace.mayHaveChanged()))
@@ -55,7 +56,7 @@ export async function withReadOnlyStore<T>(
   }
   using copied = new ReadOnlyStore(directory, options);
   copied.switchToCopy();
-  return await readStore(copied, use);
+  return await readStore(copied, use, verifiesAll);
 }
 
 /** Like withReadOnlyStore(), for a store in a file that only this process has. It leaves the file open. */
@@ -65,7 +66,7 @@ export async function withStoreFile<T>(
   use: UseStore<T>,
 ): Promise<T> {
   using store = new ReadOnlyStore('.', { verifiesAll, onRead: reportReads(report) }, file);
-  return await readStore(store, use);
+  return await readStore(store, use, verifiesAll);
 }
 
 /** Returns true if the error reports that a part of a store's file is damaged or unreadable. */
@@ -78,9 +79,21 @@ export function reportReads(report: ReportProgress | undefined): (bytes: number)
   return (bytes) => report?.(() => `reading the store, ${shortBytes(bytes)} so far`);
 }
 
-async function readStore<T>(store: ReadOnlyStore, use: UseStore<T>): Promise<T> {
+async function readStore<T>(
+  store: ReadOnlyStore,
+  use: UseStore<T>,
+  verifiesAll: boolean,
+): Promise<T> {
   await using tango = await openReadOnly(store);
-  const snapshot = await tango.at(tango.log.tailSync());
+  const snapshot = await tango.at(tango.log.tailSync()).catch(async (error) => {
+    // If only `log.append` is used, no checkpoint covers a trimmed prefix. Such a log is intact, but an
+    // export must still fail: the prefix may have had objects.
+    if (!verifiesAll || !isTrimmedError(error)) throw error;
+    for await (const { position } of tango.log.entries()) {
+      if (!store.isApplicationEntry(position)) throw error;
+    }
+    return await tango.at(0);
+  });
   assert(snapshot instanceof Snapshot, 'a log has snapshots');
   return await use(snapshot, tango, store);
 }

@@ -15,13 +15,21 @@ import {
   recoverFile,
   zeroed,
 } from './testing/damaged-stores.ts';
+import {
+  type Contents,
+  LOCK,
+  openedContents,
+  STREAM,
+  storedContents,
+} from './testing/store-contents.ts';
 
 const OPTIONS = { logBytes: 2 ** 21, entryBytesMax: 2048, storageUnits: 1, replicas: 1 };
 const SEGMENT_BYTES = 64 * 1024;
 const MAPS = ['left', 'right', 'blobs', 'late'];
-const STREAM = 7;
 /** The short run checks only every so many cases. */
-const STRIDE = amount('STRIDE', { short: 61, long: 1 });
+const STRIDE = amount('STRIDE', { short: 23, long: 1 });
+/** Only every so many cases open the new store. The others read its file. */
+const OPENED = amount('OPENED', { short: 7, long: 7 });
 
 interface Written {
   readonly position: number;
@@ -56,7 +64,7 @@ async function makeStore(directory: string, isTrimmed: boolean): Promise<Model> 
     maps.get(name)?.set(key, [...changes, { position: tango.log.tailSync() - 1, value }]);
   };
   const [left, right] = [await openMap(tango, 'left'), await openMap(tango, 'right')];
-  const lock = await tango.lock('lock');
+  const lock = await tango.lock(LOCK);
   let [token, earlier] = [0, Buffer.alloc(0)];
   for (let step = 0; step < 100; step++) {
     const name = MAPS[step % (step < 80 ? 3 : 4)];
@@ -127,16 +135,17 @@ function isLost(report: RecoveryReport, position: number): boolean {
   return clipped(report.lostPositions, position - 3, position + 1).length > 0;
 }
 
-async function checkMaps(tango: Tango, model: Model, report: RecoveryReport): Promise<void> {
-  const names = (await tango.objects()).map(({ object }) => object);
+function checkMaps({ maps }: Contents, model: Model, report: RecoveryReport): void {
   const reportOf = (name: string) => report.objects.find((object) => object.name === name);
   const end = report.endLost ? Math.min(...report.objects.map(lastLossOf)) : model.tail;
   const pairs: string[][] = [];
   for (const [name, keys] of model.maps) {
     const { status = 'complete', stateLost, nameInferred, lostKeys } = reportOf(name) ?? {};
-    if (!names.includes(name)) assert.is.not(report.names, 'complete', `${name} is missing`);
-    if (!names.includes(name)) continue;
-    const found = new Map((await openMap(tango, name)).entries());
+    const found = maps.get(name) as Map<string, string> | undefined;
+    if (found === undefined) {
+      assert.is.not(report.names, 'complete', `${name} is missing`);
+      continue;
+    }
     for (const [key, value] of found) {
       const isKnown = keys.get(key)?.some((written) => written.value === value);
       assert.ok(isKnown || nameInferred, `${name} has a value that it never had: ${key}`);
@@ -159,10 +168,7 @@ function lastLossOf({ positions }: RecoveryReport['objects'][number]): number {
   return (positions.at(-1)?.end ?? Number.POSITIVE_INFINITY) - 1;
 }
 
-async function checkEntries(tango: Tango, model: Model, report: RecoveryReport): Promise<void> {
-  const found = new Map<number, string>();
-  for await (const { position, payload } of tango.log.entries({ streams: [STREAM] }))
-    found.set(position, Buffer.from(payload).toString());
+function checkEntries({ entries: found }: Contents, model: Model, report: RecoveryReport): void {
   for (const [position, text] of found) {
     // If the record of a trim is lost with the end of the store, the trimmed entries return.
     if (!report.endLost) assert.is(text, model.entries.get(position));
@@ -174,15 +180,18 @@ async function checkEntries(tango: Tango, model: Model, report: RecoveryReport):
   }
 }
 
-async function check(name: string, damaged: DamagedFile, model: Model): Promise<RecoveryReport> {
+async function check(
+  [name, damaged]: [string, DamagedFile],
+  model: Model,
+  opens: boolean,
+): Promise<RecoveryReport> {
   const { directory, report } = await recoverFile(damaged, folder);
   try {
-    await using tango = await open({ directory, compaction: false, actorThreads: 2 });
-    await checkMaps(tango, model, report);
-    await checkEntries(tango, model, report);
-    assert.ok(tango.log.tailSync() >= model.tail, 'a position would be granted again');
-    const hold = await (await tango.lock('lock')).acquire();
-    assert.ok(hold.token > model.token, 'a fencing token is issued again');
+    const contents = opens ? await openedContents(directory) : storedContents(directory);
+    checkMaps(contents, model, report);
+    checkEntries(contents, model, report);
+    assert.ok(contents.tail >= model.tail, 'a position would be granted again');
+    assert.ok((contents.token ?? 0) > model.token, 'a fencing token is issued again');
     return report;
   } catch (error) {
     throw new Error(`${name}: ${(error as Error).stack}\n${JSON.stringify(report)}`);
@@ -208,7 +217,7 @@ for (const isTrimmed of [false, true]) {
     let [cases, incomplete] = [0, 0];
     for (const [name, damaged] of damagesOf(model)) {
       if (++cases % STRIDE !== 0) continue;
-      const { complete } = await check(name, damaged, model);
+      const { complete } = await check([name, damaged], model, (cases / STRIDE) % OPENED === 0);
       if (name.startsWith('flipped')) assert.ok(complete, name);
       if (!complete) incomplete++;
     }

@@ -6,15 +6,15 @@ import type { StoreFile } from '../../../runtime/journal/store-file.ts';
 import { StoreRewriter } from '../../../runtime/journal/store-rewriter.ts';
 import {
   CHECKPOINTS_ID,
+  DIRECTORY_ID,
   encodeIndexPieces,
   type Section,
 } from '../../../runtime/objects/base/checkpoint-index.ts';
-import { concatPieces, type EncodedState } from '../../../runtime/objects/base/object-state.ts';
+import { concatPieces } from '../../../runtime/objects/base/object-state.ts';
 import { rechunk } from '../../../runtime/objects/records/large-record.ts';
 import {
   BATCH_HEADER_BYTES,
   type BatchRecord,
-  type ObjectId,
   OtherMark,
   PART_OVERHEAD_BYTES,
   RecordKind,
@@ -26,12 +26,19 @@ import { stageHeader } from '../../../shared-memory/entry-writer.ts';
 import { linkIntoStream } from '../../../shared-memory/stream-header.ts';
 import { endPositionOf } from './find-batches.ts';
 import { emptyLedgerEntry } from './lost-values.ts';
+import type { RebuiltObjects } from './rebuild-objects.ts';
 import { StoredEntry } from './stored-entry.ts';
 import type { SurvivingLog } from './surviving-log.ts';
 
 const PART_BYTES_MAX = 64 * 1024;
-/** With smaller parts, the list of the parts of a record would not be shorter than the record. */
-const PART_BYTES_MIN = 16;
+/** With smaller parts, the list of the parts of a record might not be shorter than the record. */
+const PART_BYTES_MIN = 32;
+
+/** A stream and its latest positions, which an appended entry updates. */
+interface Link {
+  readonly stream: number;
+  readonly earlier: Float64Array;
+}
 
 export class NewStore {
   /** The next position to write. */
@@ -39,8 +46,6 @@ export class NewStore {
   readonly #store: StoreFile;
   readonly #rewriter: StoreRewriter;
   readonly #trimMark: number;
-  /** The latest positions of the stream of checkpoints, for its backpointers. */
-  readonly #earlier: Float64Array;
 
   /** @param store A file that has only its first block. */
   constructor(store: StoreFile, trimMark: number) {
@@ -48,8 +53,6 @@ export class NewStore {
     this.#rewriter = new StoreRewriter(store);
     this.#rewriter.begin(trimMark);
     this.next = this.#trimMark = trimMark;
-    // The stream leads below the trim mark. A playback from position 0 must therefore use the checkpoint.
-    this.#earlier = new Float64Array(store.shape.backpointers).fill(-1).fill(trimMark - 1, 0, 1);
   }
 
   /** Copies the surviving positions below `end`. With `dropsCheckpoints`, marks and indexes become junk. */
@@ -80,11 +83,17 @@ export class NewStore {
     this.#fill(end, Absent.JUNK);
   }
 
-  /** Appends the entry that lost ledger entries refer to, and then a checkpoint with these states. */
-  appendCheckpoint(states: ReadonlyMap<ObjectId, EncodedState>): void {
-    this.#append(emptyLedgerEntry(), false);
-    const covered =
-      this.#append({ kind: RecordKind.MARK, number: OtherMark.STILL_WRITING + 1 }, true) + 1;
+  /**
+   * Appends the entry that lost ledger entries refer to, the creation of the locks if there is one, and a
+   * checkpoint with the states. RebuiltObjects relies on the positions of the first two.
+   */
+  appendCheckpoint({ states, locksCreation }: RebuiltObjects): void {
+    this.#append(emptyLedgerEntry());
+    if (locksCreation)
+      this.#append(locksCreation.update, this.#link(DIRECTORY_ID, locksCreation.earlier));
+    const checkpoints = this.#link(CHECKPOINTS_ID, []);
+    const mark = { kind: RecordKind.MARK, number: OtherMark.STILL_WRITING + 1 };
+    const covered = this.#append(mark, checkpoints) + 1;
     const sections = Array.from(states, ([object, state]): Section => {
       const { length: bytes, digest, lowest, pieces } = state;
       const lowestField = Number.isFinite(lowest) && { lowest };
@@ -98,7 +107,7 @@ export class NewStore {
       const parts = this.#appendParts([bytes]);
       record = { kind: RecordKind.LARGE, snapshot: parts[0], bytes: bytes.length, parts };
     }
-    this.#append(record, true);
+    this.#append(record, checkpoints);
   }
 
   /** Writes the last batch, which marks the store as closed. See BatchHead for `threads`. */
@@ -123,22 +132,31 @@ export class NewStore {
   #appendParts(pieces: Iterable<Uint8Array>): number[] {
     const { entryBytesMax } = this.#store.shape;
     const partBytes = Math.min(PART_BYTES_MAX, entryBytesMax) - PART_OVERHEAD_BYTES;
-    if (partBytes < 2 * PART_BYTES_MIN) {
+    if (partBytes < PART_BYTES_MIN) {
       const text = `a checkpoint cannot be written in entries of at most ${entryBytesMax} bytes`;
       throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
     }
     const parts = rechunk(pieces, new Uint8Array(partBytes));
-    return Array.from(parts, (bytes) => this.#append({ kind: RecordKind.PART, bytes }, false));
+    return Array.from(parts, (bytes) => this.#append({ kind: RecordKind.PART, bytes }));
   }
 
-  #append(record: BatchRecord, isInStream: boolean): number {
+  /** The stream leads below the trim mark. A playback from position 0 must therefore use the checkpoint. */
+  #link(stream: number, positions: readonly number[]): Link {
+    const retained = [
+      ...positions.filter((position) => position >= this.#trimMark),
+      this.#trimMark - 1,
+    ];
+    const length = this.#store.shape.backpointers;
+    return { stream, earlier: Float64Array.from({ length }, (_, i) => retained[i] ?? -1) };
+  }
+
+  #append(record: BatchRecord, link?: Link): number {
     const { backpointers } = this.#store.shape;
     const position = this.next++;
     const payload = encodeBatch(0, 0, [record]);
-    const streamCount = Number(isInStream);
+    const streamCount = link ? 1 : 0;
     const headers = new Int32Array(streamCount * layout.streamHeaderWords(backpointers));
-    if (isInStream)
-      linkIntoStream(headers, 0, { stream: CHECKPOINTS_ID, position, earlier: this.#earlier });
+    if (link) linkIntoStream(headers, 0, { ...link, position });
     const bytes = new Uint8Array(layout.entryFootprint(payload.length, streamCount, backpointers));
     const writer = { writerThread: 0, writerSequence: 0, epoch: 1 };
     const header = { ...writer, position, payloadBytes: payload.length, streamCount };

@@ -45,13 +45,19 @@ export interface DirectoryHistory {
   readonly firstChanges: ReadonlyMap<ObjectId, number>;
 }
 
+/** A change of the directory, and the earlier positions of its stream, latest first. */
+export interface AddedEntry {
+  readonly update: Update;
+  readonly earlier: readonly number[];
+}
+
 export class RebuiltDirectory {
   /** The objects that have changes, but no name. */
   readonly nameless: ObjectId[];
   /** The position from which the names of new objects were matched with their numbers by inference. */
   readonly inferredFrom: number;
-  readonly #state: DirectoryState;
-  readonly #changes: readonly Change[];
+  #state: DirectoryState;
+  readonly #changes: Change[];
 
   constructor(history: DirectoryHistory) {
     const { losses, firstChanges, covered } = history;
@@ -66,7 +72,7 @@ export class RebuiltDirectory {
     if (missing > 0 && !hasLaterLoss)
       ({ state, placeholders } = replay(history, placeholders + missing));
     this.#state = state;
-    this.#changes = history.changes;
+    this.#changes = [...history.changes];
     this.inferredFrom = losses[0]?.start ?? Number.POSITIVE_INFINITY;
     for (const name of state.entries.keys())
       if (name.startsWith(PLACEHOLDER)) state.entries.delete(name);
@@ -90,6 +96,22 @@ export class RebuiltDirectory {
     state.streams = Math.max(state.streams, streamOf(entry.id) - FIRST_OBJECT_ID + 1);
     state.free = state.free.filter((id) => streamOf(id) !== streamOf(entry.id));
     return name;
+  }
+
+  /**
+   * Creates an object by an operation that the new store must have at `position`. Unlike add(), this leaves
+   * the directory repeatable.
+   */
+  create(name: string, type: string, position: number): { id: ObjectId; creation: AddedEntry } {
+    const { object, player } = detachedObject(StoredDirectory, DIRECTORY_ID, 'the directory');
+    const update = madeUpdate(DIRECTORY_ID, { name, type });
+    const at = { position, index: 0, update: 0, from: position };
+    player.restore(this.encoded());
+    const { id } = player.apply(update, at) as DirectoryEntry;
+    const earlier = [...new Set(this.#changes.map((change) => change.at.position))].reverse();
+    this.#state = object.stored;
+    this.#changes.push({ update, at });
+    return { id, creation: { update, earlier } };
   }
 
   /** Returns an id that no object has had. Call add() with it BEFORE asking for the next id. */

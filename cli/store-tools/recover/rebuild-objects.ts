@@ -13,7 +13,7 @@ import { LockTable } from '../../../tango-objects/lock/lock-table.ts';
 import { clearLostEntries, removeLostValues } from './lost-values.ts';
 import { type OrphanedState, orphanedStates } from './orphaned-states.ts';
 import { merged, single } from './ranges.ts';
-import { RebuiltDirectory } from './rebuild-directory.ts';
+import { type AddedEntry, RebuiltDirectory } from './rebuild-directory.ts';
 import { guessType, RebuiltObject } from './rebuilt-object.ts';
 import type { ObjectReport, Status } from './recovery-report.ts';
 import { intactState, lacksHistory, type Remains, startingStates } from './starting-states.ts';
@@ -34,20 +34,25 @@ export class RebuiltObjects {
   readonly directoryStatus: Status;
   /** Set if fencing tokens may be lost. The new store issues only higher tokens. */
   tokensAbove: number | undefined;
+  /** Set if the new store has to create the object that holds the locks. */
+  locksCreation: AddedEntry | undefined;
   readonly #remains: Remains;
   readonly #next: number;
   /** The names that this class has invented. */
   readonly #found = new Set<string>();
   #orphans: readonly OrphanedState[] | undefined;
 
-  /** @param next The first position that the damaged log has not granted. See clearLostEntries(). */
-  constructor(remains: Remains, next: number) {
+  /**
+   * @param next The first position that the damaged log has not granted. See NewStore.appendCheckpoint().
+   * @param mayHaveObjects False if all that remains of the log is from `log.append`.
+   */
+  constructor(remains: Remains, next: number, mayHaveObjects: boolean) {
     const { log, checkpoints, losses } = remains;
     this.#remains = remains;
     this.#next = next;
     this.changes = new SurvivingChanges(log, checkpoints, losses);
     const { isMarkLost, ...start } = this.#directoryStart();
-    const lost = losses.of(DIRECTORY_ID, start.covered);
+    const lost = losses.of(DIRECTORY_ID, mayHaveObjects ? start.covered : log.trimMark);
     const changes = this.#changesOf([DIRECTORY_ID]).get(DIRECTORY_ID) ?? [];
     const { firstChanges } = this.changes;
     this.directory = new RebuiltDirectory({ ...start, changes, losses: lost, firstChanges });
@@ -60,7 +65,7 @@ export class RebuiltObjects {
     }
     this.#rebuild();
     if (isDamaged || this.reports.some(({ stateLost }) => stateLost)) this.#addOrphans();
-    if (this.states.size === 0 && changes.length === 0 && start.state === undefined) return;
+    if (!mayHaveObjects) return;
     this.#protectTokens();
     this.#setState(DIRECTORY_ID, [this.directory.encoded()]);
   }
@@ -149,10 +154,13 @@ export class RebuiltObjects {
     const index = this.reports.findIndex(({ name }) => name === LOCKS_NAME);
     const status = index < 0 ? this.directoryStatus : this.reports.splice(index, 1)[0].status;
     if (status === 'complete') return;
-    const known = this.directory.entries.get(LOCKS_NAME);
-    const id = known?.id ?? this.directory.newId();
-    if (known === undefined)
-      this.directory.add(LOCKS_NAME, { id, type: LockTable.typeName, since: this.#next });
+    let id = this.directory.entries.get(LOCKS_NAME)?.id;
+    if (id === undefined)
+      ({ id, creation: this.locksCreation } = this.directory.create(
+        LOCKS_NAME,
+        LockTable.typeName,
+        this.#next + 1,
+      ));
     this.tokensAbove = Math.min(TOKEN_FLOOR_MAX, this.#next * BATCH_RECORDS_MAX);
     const slices = [[], { floor: this.tokensAbove, idle: [] }];
     this.#setState(id, encodeFrozen({ slices }, 'the locks'));

@@ -89,8 +89,8 @@ inLongRun(command)(
 inLongRun(command)('export says so if it cannot show that it is complete', async () => {
   // The zeros destroy the headers of entries, which might have been changes of "users".
   const bytes = Buffer.from(file);
-  const start = file.indexOf('a later order') - 120;
-  const store = storeWith({ bytes: bytes.fill(0, file.lastIndexOf('order 500;'), start - 16) });
+  const end = file.indexOf('a later order') - 250;
+  const store = storeWith({ bytes: bytes.fill(0, file.lastIndexOf('order 500;'), end) });
   const { code, out, err } = await run('export', store);
   assert.equal([code, keysIn(out), out.includes('"end":true')], [1, 1001, false], err);
   assert.match(err, /^uncertain: "users" \(map\)/m);

@@ -11,7 +11,7 @@ import { type BatchRecord, RecordKind } from '../../../runtime/objects/records/r
 import { updateOf } from '../../../runtime/objects/records/record-writer.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { open, type Tango } from '../../../tango-objects/tango.ts';
+import { attach, open, type Tango } from '../../../tango-objects/tango.ts';
 import { verifyStore } from '../verify-store.ts';
 import { findBatches } from './find-batches.ts';
 import { findFlippedBit } from './flipped-bit.ts';
@@ -143,7 +143,7 @@ kinds(
       assert.equal((await tango.object(Notes, 'notes')).all(), ['first note', 'second note']);
       const changes: unknown[] = [];
       const { start: from, end: to } = report.positions;
-const feed = tango.changes({ from, to, objects: ['map'] });
+      const feed = tango.changes({ from, to, objects: ['map'] });
       for await (const { updates } of feed) changes.push(updates[0].operation);
       assert.equal(changes, [
         { set: 'b', value: 'second value' },
@@ -153,22 +153,25 @@ const feed = tango.changes({ from, to, objects: ['map'] });
   },
 );
 
-kinds('leaves a lost transaction out of an object whose newer state has it', async () => {
-  const file = await fileOf(async (tango) => {
-    const [from, to, other] = await Promise.all(['from', 'to', 'other'].map((n) => tango.map(n)));
-    await from.set('marker', 'only in from');
-    await tango.transact(() => [from.setSync('sent', 'the transfer'), to.setSync('got', 5)]);
-    await other.set('key', 1);
-    await tango.checkpoint();
-    for (const map of [from, to, other]) await map.set('later', true);
-  });
-  const damaged = garbled(file, file.indexOf('the transfer'), file.lastIndexOf('only in from'));
-  await recovered(damaged, async (tango, report) => {
-    assert.equal(statusesOf(report), { from: 'damaged', to: 'damaged', other: 'complete' });
-    assert.equal([...(await tango.map('from')).keys()], ['marker', 'later']);
-    assert.equal([...(await tango.map('to')).keys()], ['later']);
-  });
-});
+inLongRun(kinds)(
+  'leaves a lost transaction out of an object whose newer state has it',
+  async () => {
+    const file = await fileOf(async (tango) => {
+      const [from, to, other] = await Promise.all(['from', 'to', 'other'].map((n) => tango.map(n)));
+      await from.set('marker', 'only in from');
+      await tango.transact(() => [from.setSync('sent', 'the transfer'), to.setSync('got', 5)]);
+      await other.set('key', 1);
+      await tango.checkpoint();
+      for (const map of [from, to, other]) await map.set('later', true);
+    });
+    const damaged = garbled(file, file.indexOf('the transfer'), file.lastIndexOf('only in from'));
+    await recovered(damaged, async (tango, report) => {
+      assert.equal(statusesOf(report), { from: 'damaged', to: 'damaged', other: 'complete' });
+      assert.equal([...(await tango.map('from')).keys()], ['marker', 'later']);
+      assert.equal([...(await tango.map('to')).keys()], ['later']);
+    });
+  },
+);
 
 kinds('leaves out a transaction that a lost change may have aborted', async () => {
   const change = (key: string, value: string) => updateOf(FIRST_OBJECT_ID, [key], [value], () => 1);
@@ -195,7 +198,7 @@ kinds('leaves out a transaction that a lost change may have aborted', async () =
   assert.equal(changes.inDoubt, [3, 4]);
 });
 
-kinds('does not give later names to the objects of lost creations', async () => {
+inLongRun(kinds)('does not give later names to the objects of lost creations', async () => {
   const file = await fileOf(async (tango) => {
     for (const name of ['first map', 'second map', 'third map']) await tango.map(name);
     for (const name of ['first map', 'second map', 'third map'])
@@ -317,6 +320,37 @@ inLongRun(kinds)('retains the positions, streams and trims of a log without obje
     assert.ok((await log.append(Buffer.from('new'))) >= 12);
   });
 });
+
+inLongRun(kinds)(
+  'retains an entry at position 0 beside objects, and protects unseen locks',
+  async () => {
+    let token = 0;
+    const file = await fileOf(async (tango) => {
+      await tango.log.append(Buffer.from('the first entry'));
+      const map = await tango.map('map');
+      await map.set('before', 'some padding'.repeat(100));
+      const hold = await (await tango.lock('lock')).acquire();
+      token = hold.token;
+      await hold.release();
+      await map.set('after', 'more padding'.repeat(100));
+      await map.set('last', 1);
+    });
+    const bytes = Buffer.from(file).fill(
+      0,
+      file.indexOf('some padding'),
+      file.indexOf('more padding'),
+    );
+    await recovered({ bytes }, async (tango, { names, positions }) => {
+      assert.equal(
+        [names, positions.start, (await tango.log.read(0)).kind],
+        ['uncertain', 0, 'data'],
+      );
+      await using other = await attach(tango.handle);
+      assert.equal([...(await other.map('map')).keys()], ['last']);
+      assert.ok((await (await other.lock('lock')).acquire()).token > token);
+    });
+  },
+);
 
 inLongRun(kinds)('reads a moved segment whose first header is lost', async () => {
   const file = await fileOf(async ({ log }) => {

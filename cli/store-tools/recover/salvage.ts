@@ -73,7 +73,7 @@ export function salvage(
   const next = log.end + window + (endLost ? SKIPPED_POSITIONS : 0);
   const lost = clipped(log.lost, log.trimMark, log.end);
   const { copiesHistory } = options;
-  const isCopy = copiesHistory && lost.length === 0 && !endLost;
+  const isCopy = copiesHistory && lost.length === 0 && !endLost && !lacksCheckpoint(log);
   const rebuilt = isCopy ? undefined : rebuild(log, { next, endLost, copiesHistory });
   const trimMark = rebuilt?.trimMark ?? log.trimMark;
 
@@ -81,7 +81,7 @@ export function salvage(
   writeFully(target, encodeShape(shape), 0);
   const store = new NewStore({ file: target, shape }, trimMark);
   store.copy(log, next, rebuilt !== undefined);
-  if (rebuilt?.states.size) store.appendCheckpoint(rebuilt.states);
+  if (rebuilt?.objects.states.size) store.appendCheckpoint(rebuilt.objects);
   store.end(threads);
 
   const gaps = log.gaps.filter(
@@ -107,6 +107,12 @@ export function salvage(
   };
 }
 
+/** Returns true if `log.trimPrefix()` may have removed changes of objects that no checkpoint replaces. */
+function lacksCheckpoint(log: SurvivingLog): boolean {
+  if (log.trimMark === 0 || firstPositionOf(log, EntryKind.OBJECTS) === Infinity) return false;
+  return !findCheckpoints(log).some(({ covered }) => covered >= log.trimMark);
+}
+
 /** Rebuilds the objects, and chooses the trim mark of the new store. */
 function rebuild(
   log: SurvivingLog,
@@ -120,9 +126,11 @@ function rebuild(
     sections.flatMap(({ parts }) => parts),
     endLost,
   );
-  const objects = new RebuiltObjects({ log, checkpoints, losses }, next);
+  const firstAppended = firstPositionOf(log, EntryKind.APPLICATION);
+  const mayHaveObjects =
+    firstAppended === Infinity || firstPositionOf(log, EntryKind.OBJECTS) < Infinity;
+  const objects = new RebuiltObjects({ log, checkpoints, losses }, next, mayHaveObjects);
   const { states, changes, directory, tokensAbove } = objects;
-  const firstAppended = firstAppendedPosition(log);
   // The history of the objects begins after their last lost change, so that no feed skips a change silently.
   let historyStart = Math.max(
     log.trimMark,
@@ -153,13 +161,13 @@ function rebuild(
     ...entries,
     ...(tokensAbove !== undefined && { tokensAbove }),
   };
-  return { states, trimMark, leftOut, report };
+  return { objects, trimMark, leftOut, report };
 }
 
-/** Returns the position of the first retained entry from `log.append`, or Infinity if there is none. */
-function firstAppendedPosition(log: SurvivingLog): number {
+/** Returns the position of the first retained entry of a kind, or Infinity if there is none. */
+function firstPositionOf(log: SurvivingLog, wanted: EntryKind): number {
   for (const { position, kind } of log.entries()) {
-    if (kind === EntryKind.APPLICATION && position >= log.trimMark) return position;
+    if (kind === wanted && position >= log.trimMark) return position;
   }
   return Number.POSITIVE_INFINITY;
 }

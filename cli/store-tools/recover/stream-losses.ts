@@ -24,7 +24,7 @@ interface Evidence {
   readonly positions: readonly number[];
   /** Whether the stream has no other entries. */
   readonly isComplete: boolean;
-  /** The trim mark at the time. The sequencer forgets the positions below it. */
+  /** The trim mark at the time. One position below it may stand for any number of entries. */
   readonly trimMark: number;
 }
 
@@ -93,9 +93,9 @@ export class StreamLosses {
     const lost = clipped(this.unknown, next, at);
     if (lost.length === 0) return;
     const trusted = positions.filter((position) => position >= trimMark && position < at);
-    const reachesTrimMark = isComplete || positions.some((position) => position < trimMark);
+    const reachesTrimMark = positions.some((position) => position < trimMark);
     // The evidence lists all entries of the stream from this position on.
-    const listedFrom = reachesTrimMark ? trimMark : (trusted.at(-1) ?? at);
+    const listedFrom = reachesTrimMark ? trimMark : isComplete ? 0 : (trusted.at(-1) ?? at);
     for (const range of clipped(lost, next, listedFrom))
       losses.push({ ...range, isCertain: false });
     for (const position of trusted.reverse()) {
@@ -118,8 +118,8 @@ export class StreamLosses {
     if (new Set(parts.map((one) => one.part)).size < part.parts || part.records.length === 0)
       return;
     this.#parts.delete(key);
-    // The streams that a complete checkpoint omits have no entries. The listed streams are accounted for.
-    const empty = { at, positions: [], isComplete: true, trimMark };
+    // The streams that a complete checkpoint omits have only trimmed entries. The others are accounted for.
+    const empty = { at, positions: [trimMark - 1], isComplete: false, trimMark };
     for (const trace of [...this.#traces.values(), this.#others]) this.#account(trace, empty);
   }
 }
