@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { open, type Tango } from '../../../tango-objects/tango.ts';
 import { clipped } from './ranges.ts';
 import type { RecoveryReport } from './recovery-report.ts';
@@ -27,9 +27,9 @@ const OPTIONS = { logBytes: 2 ** 21, entryBytesMax: 2048, storageUnits: 1, repli
 const SEGMENT_BYTES = 64 * 1024;
 const MAPS = ['left', 'right', 'blobs', 'late'];
 /** The short run checks only every so many cases. */
-const STRIDE = amount('STRIDE', { short: 23, long: 1 });
+const STRIDE = amount('STRIDE', { short: 53, long: 1 });
 /** Only every so many cases open the new store. The others read its file. */
-const OPENED = amount('OPENED', { short: 7, long: 7 });
+const OPENED = 7;
 
 interface Written {
   readonly position: number;
@@ -212,7 +212,8 @@ blocks.after(() => rmSync(folder, { recursive: true, force: true }));
 
 for (const isTrimmed of [false, true]) {
   const history = isTrimmed ? 'trimmed history' : 'its whole history';
-  blocks(`rescues or reports every change of a store with ${history}`, async () => {
+  const test = isTrimmed ? inLongRun(blocks) : blocks;
+  test(`rescues or reports every change of a store with ${history}`, async () => {
     const model = await makeStore(join(folder, history), isTrimmed);
     let [cases, incomplete] = [0, 0];
     for (const [name, damaged] of damagesOf(model)) {
