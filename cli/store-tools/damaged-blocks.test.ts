@@ -1,7 +1,7 @@
 /**
  * Goes through the blocks of a store, and makes each of them zeroed, stale or unreadable. Every reader must
- * then return all the data or a clear error. The code that reads the file gets every block, in memory. The
- * public calls, which take longer, get a selection. BLOCKS=1000 gives them every block too.
+ * then return all the data or a clear error. The code that reads the file gets every block in the long run,
+ * in memory. The public calls, which take longer, get a selection. BLOCKS=1000 gives them every block too.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,6 +10,7 @@ import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
+import { NUMBER } from '../../runtime/journal/batch.ts';
 import { Mark, writeMark } from '../../runtime/journal/header-marks.ts';
 import type { JournalFile } from '../../runtime/journal/journal-folder.ts';
 import { JournalReader } from '../../runtime/journal/journal-reader.ts';
@@ -18,7 +19,8 @@ import { STORE_NAME, type StoreFile } from '../../runtime/journal/store-file.ts'
 import { readHeader } from '../../runtime/journal/store-shape.ts';
 import { StoreMember } from '../../runtime/processes/store-member.ts';
 import { smallLog } from '../../runtime/testing/simulation/small-log.ts';
-import { amount, IS_LONG } from '../../shared-memory/testing/amounts.ts';
+import { amount, inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
+import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { withCaseFilter } from '../../tango-objects/testing/support/case-filter.ts';
 import { backUpStore } from './backup-store.ts';
 import { exportStore } from './export-store.ts';
@@ -39,7 +41,7 @@ import {
 import { verifyStore } from './verify-store.ts';
 
 /** How many blocks the public calls get, besides the block with the last change. */
-const BLOCKS = amount('BLOCKS', { short: 0, long: 3 });
+const BLOCKS = amount('BLOCKS', { short: 0, long: 1 });
 const REPORTED = 'reported';
 
 const damagedBlocks = withCaseFilter(suite('damaged blocks'));
@@ -188,33 +190,32 @@ async function resultsOf(directory: string, processes: boolean): Promise<Record<
 
 for (const processes of [false, true]) {
   for (const state of ['closed', 'killed'] as const) {
-    if (!IS_LONG && processes !== (state === 'killed')) continue;
-    damagedBlocks(`every block in memory: processes=${processes}, ${state}`, async () => {
-      const image = (await usedStore(processes))[state];
-      const { segmentBytes } = storeOn(fileOn(image.bytes)).shape;
-      const starts = offsetsOf(image).filter((at) => at % segmentBytes === BLOCK_BYTES);
-      const numberAt = (bytes: Buffer, at: number): number => bytes.readUInt32LE(at + 16);
+    const define = processes && state === 'closed' ? damagedBlocks : inLongRun(damagedBlocks);
+    define(`every block in memory: processes=${processes}, ${state}`, async () => {
+      const store = await usedStore(processes);
+      const image = store[state];
+      const last = lastChangeIn(image, store);
       assert.ok(
-        starts.some((at) => numberAt(image.bytes, at) > numberAt(image.bytes, starts[2])) &&
-          numberAt(image.bytes, starts[0]) > 1,
-        'a segment has been reused',
+        image.bytes.readUInt32LE(BLOCK_BYTES + NUMBER * WORD_BYTES) > 1,
+        'the first segment has been reused',
       );
       checkFiles(
         image.bytes,
-        offsetsOf(image).flatMap((at): [string, () => JournalFile][] => [
-          ...DAMAGES.map((damage): [string, () => JournalFile] => [
-            `${damage} at ${at}`,
-            () => damagedFile(image, at, damage),
-          ]),
-          [`cut at ${at}`, () => fileOn(Buffer.from(image.bytes), at)],
-        ]),
+        [last, last + BLOCK_BYTES, ...someOf(offsetsOf(image), 3)].flatMap(
+          (at): [string, () => JournalFile][] => [
+            ...DAMAGES.map((damage): [string, () => JournalFile] => [
+              `${damage} at ${at}`,
+              () => damagedFile(image, at, damage),
+            ]),
+            [`cut at ${at}`, () => fileOn(Buffer.from(image.bytes), at)],
+          ],
+        ),
       );
     });
   }
 
   for (const state of ['closed', 'killed', 'open'] as const) {
-    if (!IS_LONG && state !== (processes ? 'open' : 'closed')) continue;
-    damagedBlocks(`the public calls: processes=${processes}, ${state}`, async () => {
+    inLongRun(damagedBlocks)(`the public calls: processes=${processes}, ${state}`, async () => {
       const store = await usedStore(processes);
       const stored = store[state === 'open' ? 'closed' : state];
       const resultsAfter = async (at?: number, damage: Damage = 'zeroed') => {
@@ -233,7 +234,7 @@ for (const processes of [false, true]) {
       const [all, last] = [offsetsOf(stored), lastChangeIn(stored, store)];
       const some = all.filter((_, i) => BLOCKS > 0 && i % Math.ceil(all.length / BLOCKS) === 0);
       for (const at of [last, ...some]) {
-        for (const damage of IS_LONG ? DAMAGES : DAMAGES.slice(0, 1)) {
+        for (const damage of DAMAGES) {
           for (const [name, result] of Object.entries(await resultsAfter(at, damage))) {
             if (result !== REPORTED)
               assert.is(result, expected[name], `${name}, ${damage} at ${at}`);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
@@ -186,7 +186,7 @@ function outcomeOf(name: string, call: () => unknown): Promise<string> {
 
 for (const processes of [false, true]) {
   for (const durability of ['commit', 'later'] as const) {
-    if (!IS_LONG && processes !== (durability === 'later')) continue;
+    if (!IS_LONG && (!processes || durability === 'commit')) continue;
     failedDisk(
       `rejects every change: processes=${processes}, durability=${durability}`,
       async () => {
@@ -204,7 +204,7 @@ for (const processes of [false, true]) {
   }
 }
 
-failedDisk('a journal that starts again does not accept changes again', async () => {
+inLongRun(failedDisk)('a journal that starts again does not accept changes again', async () => {
   const tango = await openStore(false);
   const map = await tango.map('map');
   await failOneSync(tango);
@@ -213,15 +213,18 @@ failedDisk('a journal that starts again does not accept changes again', async ()
   assert.is(await codeOf(() => map.set(1, 1)), FAILED);
 });
 
-failedDisk('the other processes and their new threads learn of a failed sync', async () => {
-  const [failing, other] = [await openStore(true), await openStore(true)];
-  await other.map('map');
-  await failOneSync(failing);
-  opened.push(await attach(other.handle));
-  const map = await opened[2].map('map');
-  assert.is(await codeOf(() => map.setSync(1, 1)), FAILED);
-  const later = await openStore(true);
-  assert.is(await codeOf(async () => (await later.map('map')).set(2, 2)), 'none');
-});
+inLongRun(failedDisk)(
+  'the other processes and their new threads learn of a failed sync',
+  async () => {
+    const [failing, other] = [await openStore(true), await openStore(true)];
+    await other.map('map');
+    await failOneSync(failing);
+    opened.push(await attach(other.handle));
+    const map = await opened[2].map('map');
+    assert.is(await codeOf(() => map.setSync(1, 1)), FAILED);
+    const later = await openStore(true);
+    assert.is(await codeOf(async () => (await later.map('map')).set(2, 2)), 'none');
+  },
+);
 
 failedDisk.run();

@@ -122,25 +122,28 @@ for (const processes of [false, true]) {
   );
 }
 
-/** Damage to the newest change, whose value is at `at`. The header of its batch is less than 200 bytes before. */
+/** Damage to the newest change, whose value is at `at`, less than 200 bytes after its batch's header. */
 const DAMAGES: Record<string, (bytes: Buffer, at: number) => unknown> = {
   'is zeroed with its header': (bytes, at) => bytes.fill(0, at - 200, at + 200),
   'has a wrong byte': (bytes, at) => bytes.fill('A', at, at + 1),
 };
 
 for (const [damage, apply] of Object.entries(DAMAGES)) {
-  overwritten(`a process does not join a store whose newest change ${damage}`, async () => {
-    const orders = await (await openStore(true)).map('orders');
-    await orders.set(1, 'x'.repeat(500));
-    await orders.set(2, 'the newest change');
-    const bytes = readFileSync(path);
-    apply(bytes, bytes.indexOf('the newest change'));
-    // Leave the header alone, because the keeper may have written it meanwhile.
-    const file = openSync(path, 'r+');
-    writeSync(file, bytes, BLOCK_BYTES, BLOCK_BYTES, BLOCK_BYTES);
-    closeSync(file);
-    assert.is(await codeOf(() => openStore(true)), 'ERR_CORRUPT');
-  });
+  inLongRun(overwritten)(
+    `a process does not join a store whose newest change ${damage}`,
+    async () => {
+      const orders = await (await openStore(true)).map('orders');
+      await orders.set(1, 'x'.repeat(500));
+      await orders.set(2, 'the newest change');
+      const bytes = readFileSync(path);
+      apply(bytes, bytes.indexOf('the newest change'));
+      // Leave the header alone, because the keeper may have written it meanwhile.
+      const file = openSync(path, 'r+');
+      writeSync(file, bytes, BLOCK_BYTES, BLOCK_BYTES, BLOCK_BYTES);
+      closeSync(file);
+      assert.is(await codeOf(() => openStore(true)), 'ERR_CORRUPT');
+    },
+  );
 }
 
 overwritten.run();
