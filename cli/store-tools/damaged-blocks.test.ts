@@ -163,8 +163,9 @@ const CALLS: Record<string, (directory: string, processes: boolean) => Promise<s
   verify: (directory) => verifyStore(directory),
   export: async (directory) => {
     let text = '';
-    const { missing } = await exportStore(directory, async (lines) => void (text += lines));
-    return missing.length > 0 ? REPORTED : text;
+    const { missing, damage } = await exportStore(directory, async (lines) => void (text += lines));
+    // The command fails if an object is missing or in doubt.
+    return missing.length > 0 || damage?.doubts.length ? REPORTED : text;
   },
   backup: async (directory) => {
     const to = newDirectory();

@@ -1,4 +1,4 @@
-/** After a failed sync, every kind of change is rejected with ERR_DISK_FAILED, in every thread and process. */
+/** After a failed sync, every kind of change gets ERR_DISK_FAILED, in every thread and process. */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
