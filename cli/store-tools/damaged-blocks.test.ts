@@ -164,6 +164,8 @@ const CALLS: Record<string, (directory: string, processes: boolean) => Promise<s
   export: async (directory) => {
     let text = '';
     const { missing, damage } = await exportStore(directory, async (lines) => void (text += lines));
+    // Skip the store's sizes, which are lost with its first block.
+    text = text.slice(text.indexOf('\n'));
     // The command fails if an object is missing or in doubt.
     return missing.length > 0 || damage?.doubts.length ? REPORTED : text;
   },
