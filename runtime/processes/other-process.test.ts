@@ -15,7 +15,7 @@ type Heartbeat = keyof typeof AGES_MS | 'missing';
 
 const otherProcess = suite('other process');
 
-/** Publishes the two copies of a heartbeat, and returns what a process that has just started makes of them. */
+/** Publishes the two copies of a heartbeat, and returns what a new process concludes from them. */
 function observe(inRecord: Heartbeat | 'foreign', inRoster: Heartbeat, hasLeft = false) {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-other-'));
   const [own, watching] = [0, 1].map(() => openSync(join(directory, 'log'), 'a+'));
