@@ -7,7 +7,7 @@ import { TangoError } from './tango-error.ts';
 
 const { bun, deno } = process.versions;
 
-/** The first supported version of Bun. In earlier versions, terminating a thread may crash the process. */
+/** The first supported version of Bun. Earlier versions crash, for example when the lock addon fails. */
 const BUN_MIN = '1.5.0';
 
 /** False in Deno, which reports the exit of a terminated thread immediately, even if it is still running. */
@@ -22,7 +22,7 @@ export const THREADS_SHARE_HRTIME = bun === undefined;
 /** Throws ERR_UNSUPPORTED in a version of Bun that cannot run a log. */
 export function throwIfOldBun(): void {
   if (bun === undefined || bun.localeCompare(BUN_MIN, 'en', { numeric: true }) >= 0) return;
-  const text = `tangolog needs Bun ${BUN_MIN} or later, which can terminate a thread safely`;
+  const text = `tangolog needs Bun ${BUN_MIN} or later, because it crashes earlier versions`;
   throw new TangoError('ERR_UNSUPPORTED', `${text}: bun=${bun}; upgrade Bun, or use Node`);
 }
 
