@@ -6,6 +6,7 @@ import { until, within } from '../../../shared-memory/testing/within.ts';
 import { EXPIRED } from '../../export/class-lines.ts';
 import { classOfLine } from '../../export/classes.ts';
 import type { Job } from '../../jobs/job.ts';
+import { checkTimeZone } from '../../jobs/job-cron.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
@@ -78,7 +79,7 @@ test('an idle worker moves the jobs that were added while the clock was ahead', 
   const jobs = await (await logs.open()).jobs<string>('jobs');
   Date.now = () => now() + 400 * DAY;
   await jobs.add('daily', { key: 'daily', cron: '@daily' });
-  for (let i = 0; i < 300; i++) await jobs.add('delayed', { delayMs: 60_000 });
+  await Promise.all(Array.from({ length: 300 }, () => jobs.add('delayed', { delayMs: 60_000 })));
   works.push(jobs.work(() => {}));
   await jobs.result(await jobs.add('at once', { keepMs: DAY }));
   Date.now = now;
@@ -100,7 +101,7 @@ test('a job that cannot be scheduled is listed as failed, until a worker can sch
     importer.importLine({ key, data: 0, dueAt: 0, ...terms }, 0);
   // Evict the zone from the cache, and then make it unknown.
   for (const timeZone of Intl.supportedValuesOf('timeZone').slice(0, 64)) {
-    await jobs.add(0, { key: 'other', cron: '@yearly', timeZone });
+    checkTimeZone('timeZone', timeZone);
   }
   Intl.DateTimeFormat = new Proxy(DateTimeFormat, {
     construct() {
@@ -141,8 +142,7 @@ const OUTCOMES: Record<string, (job: Job) => unknown> = {
 };
 
 for (const [name, handler] of Object.entries(OUTCOMES)) {
-  const isShort = name === 'results' || name === 'errors';
-  (isShort ? test : inLongRun(test))(
+  (name === 'results' ? test : inLongRun(test))(
     `kept ${name} stay within the data limit, and every job ends`,
     async () => {
       const tango = await logs.open(SMALL);
