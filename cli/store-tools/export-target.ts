@@ -1,14 +1,15 @@
 /** The output of an export: standard output, or a file that appears atomically when it is complete. */
 import { once } from 'node:events';
-import { existsSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, renameSync, rmSync, statSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { retryWhileBusy } from '../../runtime/journal/busy-files.ts';
 import { DiskFolder } from '../../runtime/journal/disk-folder.ts';
 import { SIGNALS } from '../interrupts.ts';
 import { UsageError } from '../text/option-values.ts';
+import { isWithin, realPathOf } from './folder-paths.ts';
 
 type Write = (piece: string | Uint8Array) => Promise<void>;
 type Producer<T> = (write: Write) => Promise<T>;
@@ -31,7 +32,7 @@ export function exportTarget(directory: string, file?: string, isZipped = false)
     return (produce) => (isZipped ? withGzip(writeToStdout, produce) : produce(writeToStdout));
   const isDevice = WINDOWS_DEVICE.test(file);
   const path = isDevice ? file : realPathOf(file);
-  if (!isDevice && isWithin(realPathOf(dirname(path)), realPathOf(directory))) {
+  if (!isDevice && isWithin(dirname(path), directory)) {
     throw new UsageError(`the file must be outside the store's directory: file=${file}`);
   }
   // A pipe or a device cannot be replaced by renaming, so it is written directly. On macOS,
@@ -47,24 +48,6 @@ export function exportTarget(directory: string, file?: string, isZipped = false)
 /** Returns the message of a system error without the system call and path. */
 export function reasonOf(error: unknown): string {
   return (error as Error).message.replace(/, \w+(?: '.*')?$/s, '');
-}
-
-function realPathOf(path: string): string {
-  return existsSync(path) ? realpathSync(path) : resolve(path);
-}
-
-/** Returns true if `folder` is `directory`, or is inside it. */
-function isWithin(folder: string, directory: string): boolean {
-  if (folder === directory || isSameFolder(folder, directory)) return true;
-  return dirname(folder) !== folder && isWithin(dirname(folder), directory);
-}
-
-/** Compares identities, because different paths can name one folder: Windows and macOS ignore case. */
-function isSameFolder(first: string, second: string): boolean {
-  if (!existsSync(first) || !existsSync(second)) return false;
-  const [a, b] = [first, second].map((path) => statSync(path, { bigint: true }));
-  // Some network drives have no inode numbers.
-  return a.ino !== 0n && a.ino === b.ino && a.dev === b.dev;
 }
 
 async function writeToStdout(piece: string | Uint8Array): Promise<void> {

@@ -1,9 +1,10 @@
 /** The tests that must pass on every system. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { type Test as Suite, suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { programsOf } from '../docs/programs.ts';
-import { Project, ROOT, type System } from './systems.ts';
+import { Project, ROOT, type System, wineSystem } from './systems.ts';
 
 type Test = () => Promise<void>;
 
@@ -23,6 +24,16 @@ export function testsOn(system: System): Record<string, Test> {
     'runs the store tools': scenario(system, 'tools'),
     'runs the job of npm start': () => runMainJob(system),
   };
+}
+
+/** Returns the tests whose names match, under Wine. They are skipped unless WINDOWS_NODE names `node.exe`. */
+export function wineSuite(names: RegExp): Suite {
+  const { WINDOWS_NODE } = process.env;
+  const wine = suite('Windows under Wine');
+  const define = WINDOWS_NODE === undefined ? wine.skip : wine;
+  for (const [name, test] of Object.entries(testsOn(wineSystem(WINDOWS_NODE ?? ''))))
+    if (names.test(name)) define(name, test);
+  return wine;
 }
 
 /** Returns a test that runs a scenario of scenario-worker.ts. */

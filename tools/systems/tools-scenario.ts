@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -10,14 +10,14 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { open } from 'tangolog';
 
-const PROGRAM = fileURLToPath(new URL('../../bench/tangolog.js', import.meta.url));
+const PROGRAM = new URL('../../bench/tangolog.js', import.meta.url);
 
 /** Runs every tool on an open store, which the tools read through a temporary copy, or on a closed store. */
 export async function useTools(): Promise<void> {
   const tango = await open({ directory: 'store', processes: true });
   const users = await tango.map('users');
   await users.set('ada', 1);
-  await tangolog(['shell', 'store'], "await (await tango.map('users')).set('bob', 2)\r\n");
+  await shell('store', "await (await tango.map('users')).set('bob', 2)\r\n");
   assert.match(await tangolog(['inspect', 'store']), /users/);
   await tangolog(['backup', 'store', 'backup']);
   await tangolog(['export', 'store', 'users.jsonl']);
@@ -25,28 +25,51 @@ export async function useTools(): Promise<void> {
   await tango.close();
 
   await tangolog(['verify', 'store']);
+  await tangolog(['recover', 'store', 'recovered']);
   // The second export replaces the first.
   await tangolog(['export', 'store', 'users.jsonl']);
   await tangolog(['import', 'imported', 'users.jsonl']);
-  await assert.rejects(tangolog(['import', join('not', 'imported')], 'no export'), { code: 1 });
+  writeFileSync('bad.jsonl', 'no export');
+  await tangolog(['import', join('not', 'imported'), 'bad.jsonl'], 1);
   assert.ok(!existsSync('not'), 'a failed import removes its directories');
   // Only Wine has names that ignore case, so that this file is the store itself, and real named pipes.
   if (existsSync('STORE')) {
     assert.match(await exportToPipe(), /eve/);
     const before = readFileSync(join('store', 'log'));
-    await assert.rejects(tangolog(['export', 'store', join('STORE', 'LOG')]), { code: 2 });
+    await tangolog(['export', 'store', join('STORE', 'LOG')], 2);
+    await tangolog(['recover', 'store', join('STORE', 'new')], 2);
     assert.ok(before.equals(readFileSync(join('store', 'log'))));
   }
 
   assert.deepEqual(await usersIn('backup'), { ada: 1, bob: 2 });
-  assert.deepEqual(await usersIn('imported'), { ada: 1, bob: 2, eve: 3 });
+  for (const copy of ['imported', 'recovered'])
+    assert.deepEqual(await usersIn(copy), { ada: 1, bob: 2, eve: 3 });
   assert.deepEqual(readdirSync('imported'), ['log']);
 }
 
-async function tangolog(args: readonly string[], input = ''): Promise<string> {
-  const running = promisify(execFile)(process.execPath, [PROGRAM, ...args]);
+/** Runs a command, and checks its exit code. It runs in this process, because Wine starts Node slowly. */
+async function tangolog(args: readonly string[], exitCode = 0): Promise<string> {
+  const program = (await import(PROGRAM.href)) as {
+    tangolog(args: readonly string[]): Promise<number>;
+  };
+  const streams = [process.stdout, process.stderr];
+  let output = '';
+  for (const stream of streams) stream.write = (piece) => Boolean((output += piece));
+  const code = await program.tangolog(args).finally(() => {
+    for (const stream of streams) Reflect.deleteProperty(stream, 'write');
+  });
+  assert.equal(code, exitCode, `tangolog ${args.join(' ')}: exit code ${code}: ${output}`);
+  return output;
+}
+
+async function shell(directory: string, input: string): Promise<void> {
+  const running = promisify(execFile)(process.execPath, [
+    fileURLToPath(PROGRAM),
+    'shell',
+    directory,
+  ]);
   running.child.stdin?.end(input);
-  return (await running).stdout;
+  await running;
 }
 
 async function exportToPipe(): Promise<string> {

@@ -1,6 +1,5 @@
 /** `tangolog recover`: writes all that can be read of a store to a new store. */
-import { existsSync, realpathSync } from 'node:fs';
-import { basename, dirname, join, resolve, sep } from 'node:path';
+import { resolve } from 'node:path';
 import type { JournalFile } from '../../../runtime/journal/journal-folder.ts';
 import {
   isInUse,
@@ -12,6 +11,7 @@ import { isHidden } from '../../../tango-objects/monitoring/object-info.ts';
 import type { ReportProgress } from '../../text/delayed-progress.ts';
 import { UsageError } from '../../text/option-values.ts';
 import { writeNewStore } from '../backup-store.ts';
+import { isWithin } from '../folder-paths.ts';
 import { isDamage, reportReads, withStoreFile } from '../read-only-log.ts';
 import { verifyObjects } from '../verify-store.ts';
 import type { ObjectReport, RecoveryReport } from './recovery-report.ts';
@@ -28,7 +28,7 @@ export async function recoverStore(
   report?: ReportProgress,
 ): Promise<RecoveryReport> {
   openForReading(resolve(directory)).close();
-  if (`${realPathOf(to)}${sep}`.startsWith(`${realPathOf(directory)}${sep}`))
+  if (isWithin(to, directory))
     throw new UsageError(`the new store must be outside the damaged store's directory: to=${to}`);
   return await writeNewStore(to, async (file) => {
     const salvaged =
@@ -95,12 +95,4 @@ async function tryCopyOpenStore(
     target.truncate(0);
     return undefined;
   }
-}
-
-/** Resolves the links in a path whose last components may not exist yet. */
-function realPathOf(path: string): string {
-  const absolute = resolve(path);
-  if (existsSync(absolute)) return realpathSync(absolute);
-  const parent = dirname(absolute);
-  return parent === absolute ? absolute : join(realPathOf(parent), basename(absolute));
 }
