@@ -4,6 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
+import { retryWhileBusy } from '../../runtime/journal/busy-files.ts';
 import { lockDirectory } from '../../runtime/journal/directory-lock.ts';
 import { DiskFolder, makeFolder } from '../../runtime/journal/disk-folder.ts';
 import { hasStore } from '../../runtime/journal/store-directory.ts';
@@ -70,17 +71,19 @@ export async function importStore(
   try {
     const lock = await lockDirectory(path, 'import');
     const unfinished = join(path, UNFINISHED);
+    const removeUnfinished = (): void =>
+      retryWhileBusy(() => rmSync(unfinished, { recursive: true, force: true }));
     try {
       // Check again under the lock: another import may have finished first.
       checkEmpty(path);
-      rmSync(unfinished, { recursive: true, force: true });
+      removeUnfinished();
       const imported = await fillStore(unfinished, source, options);
       const folder = new DiskFolder(path);
       folder.rename(join(UNFINISHED, STORE_NAME), STORE_NAME);
       folder.sync();
       return imported;
     } finally {
-      rmSync(unfinished, { recursive: true, force: true });
+      removeUnfinished();
       await lock.release();
     }
   } catch (error) {
