@@ -69,9 +69,8 @@ async function failOneSync(tango: Tango): Promise<void> {
   await until('the log rejects changes', () => sequencer.rejectReason() !== 0);
 }
 
-/** Prepares one change of each kind. */
+/** Prepares one change of each kind to objects. */
 async function changesOf(tango: Tango): Promise<Calls> {
-  const { log } = tango;
   const [map, sorted, set, list, queue, counter, register, jobs, lock, held, names, ledgers] =
     await Promise.all([
       tango.map('map'),
@@ -88,15 +87,13 @@ async function changesOf(tango: Tango): Promise<Calls> {
       tango.ledgers('ledgers'),
     ]);
   const inLog = await tango.map('in log', { values: 'log' });
-  const [position, ledger, hold] = await Promise.all([
-    log.append(BYTES),
+  const [ledger, hold] = await Promise.all([
     ledgers.create(),
     held.acquire(),
     map.set(0, 0),
     queue.push(1, 2, 3),
     jobs.add(1, { key: 'job', delayMs: 3_600_000 }),
   ]);
-  const checkpoint = await tango.checkpoint();
   const transfer = (value: unknown) => () => {
     map.setSync(1, value);
     counter.addSync();
@@ -143,6 +140,15 @@ async function changesOf(tango: Tango): Promise<Calls> {
     drop: () => tango.drop('set'),
     rename: () => tango.rename('list', 'renamed'),
     upgrade: () => tango.upgrade([() => {}]),
+  };
+}
+
+/** Prepares one change of each kind to the log itself. */
+async function logChangesOf(tango: Tango): Promise<Calls> {
+  const { log } = tango;
+  const position = await log.append(BYTES);
+  const checkpoint = await tango.checkpoint();
+  return {
     'log.append': () => log.append(BYTES),
     'log.appendSync': () => log.appendSync(BYTES),
     'log.appendMany': () => log.appendMany([BYTES, BYTES]),
@@ -191,7 +197,7 @@ for (const processes of [false, true]) {
       `rejects every change: processes=${processes}, durability=${durability}`,
       async () => {
         const tango = await openStore(processes, durability);
-        const changes = await changesOf(tango);
+        const changes = { ...(await changesOf(tango)), ...(await logChangesOf(tango)) };
         const waits = Object.entries(await waitsOf(tango)).map((wait) => outcomeOf(...wait));
         await failOneSync(tango);
         const outcomes = await Promise.all(waits);
