@@ -47,7 +47,6 @@ import {
   EXPIRY_CONFLICT_KEY,
   TAKE_CONFLICT_KEY,
 } from './job-conflicts.ts';
-import { checkUnambiguous } from './job-cron.ts';
 import { hasEffect } from './job-effects.ts';
 import { jobsGrowth } from './job-growth.ts';
 import { type JobObservers, notifyObservers } from './job-observers.ts';
@@ -58,17 +57,16 @@ import {
   type Operation,
   RUN_NOW,
   SET_PAUSED,
-  type Submit,
-  submitOperation,
   TAKE,
   TAKE_ISOLATED,
 } from './job-operation.ts';
-import { checkJob, checkKey, checkLimit, type JobLimit, type JobOptions } from './job-options.ts';
+import { checkKey, checkLimit, type JobLimit, type JobOptions } from './job-options.ts';
 import { outcomeOf, shortened } from './job-overflow.ts';
 import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
 import { JobRescheduler } from './job-rescheduler.ts';
 import { applyOperation, type JobResult } from './job-rules.ts';
 import { scheduleOf } from './job-schedule.ts';
+import { JobSubmissions } from './job-submissions.ts';
 import { JobSweeper } from './job-sweeper.ts';
 import { JobTable } from './job-table.ts';
 import type { JobInfo, JobStats, JobStatus, WorkOptions } from './job-types.ts';
@@ -117,18 +115,13 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   readonly #binding: ObjectBinding;
   readonly #sessions: Sessions | undefined;
   readonly #context: JobsContext<T>;
+  readonly #submissions: JobSubmissions<T>;
   readonly #running: RunningJobs<T>;
   readonly #workers: JobWorkers<T>;
   readonly #results: ResultWaiters<T>;
   readonly #sweeper: JobSweeper<T>;
   readonly #observers: JobObservers<T>;
   #table = new JobTable<T>();
-  /**
-   * A generated key is `#keyPrefix` plus the counter `#generatedKeys`. The prefix contains the time and the
-   * thread, so keys stay unique even in a copy of the store.
-   */
-  #generatedKeys = 0;
-  #keyPrefix = '';
 
   /** @internal Use `tango.jobs`. */
   constructor(binding: ObjectBinding) {
@@ -152,6 +145,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       until: (read, signal) => this.until(read, signal),
       durably: (call) => binding.withDurability('commit', call),
     };
+    this.#submissions = new JobSubmissions(this.#context);
     this.#running = new RunningJobs(this.#context);
     const rescheduler = new JobRescheduler(this.#context, this.#running.clock);
     this.#workers = new JobWorkers(this.#context, this.#running, rescheduler);
@@ -200,7 +194,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * Elsewhere the call blocks until the job is in the log. See {@link add}.
    */
   addSync(data: T, options: JobOptions = {}): string {
-    const operation = this.#operationOf(data, options);
+    const operation = this.#submissions.operationOf(data, options);
     this.writeSync(operation, [conflictKeyOfJob(operation[1])]);
     return operation[1];
   }
@@ -552,19 +546,8 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return this.#table.tryOut();
   }
 
-  #operationOf(data: T, options: JobOptions): Submit<T> {
-    const checked = checkJob(options);
-    checkUnambiguous(checked.timeZone);
-    return submitOperation(checked.key ?? this.#newKey(), data, Date.now(), checked);
-  }
-
-  #newKey(): string {
-    this.#keyPrefix ||= `${Date.now().toString(36)}.${this.writer}`;
-    return `${this.#keyPrefix}.${++this.#generatedKeys}`;
-  }
-
   async #add(data: T, options: JobOptions): Promise<string> {
-    const operation = this.#operationOf(data, options);
+    const operation = this.#submissions.operationOf(data, options);
     await this.write(operation, [conflictKeyOfJob(operation[1])]);
     return operation[1];
   }
