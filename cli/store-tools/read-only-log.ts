@@ -25,7 +25,8 @@ export type UseStore<T> = (snapshot: Snapshot, tango: Tango, store: ReadOnlyStor
 
 /**
  * Calls `use` with a snapshot of the store's latest state. A closed store is read in place, and an open
- * store through a temporary copy.
+ * store through a temporary copy. If a trimmed log has only entries from `log.append`, the snapshot is the
+ * empty state at position 0.
  *
  * Rejects with any error from `use`, with ERR_CORRUPT (naming the file and offset), with ERR_UNSUPPORTED,
  * with ERR_INVALID_ARGUMENT if there is no store, or like ReadOnlyStore.switchToCopy(). Rejects with
@@ -40,7 +41,7 @@ export async function withReadOnlyStore<T>(
   using inPlace = new ReadOnlyStore(directory, options);
   if (!(await inPlace.mayHaveChanged())) {
     try {
-      const result = await readStore(inPlace, use, verifiesAll);
+      const result = await readStore(inPlace, use);
       // The result is valid even if a process has opened the store meanwhile, because entries are verified as
       // they are read. Only an incomplete last batch is ambiguous: it may be a write in progress.
       if (inPlace.contents.cutBytes === 0 || !mayRepeat() || !(await inPlace.mayHaveChanged()))
@@ -56,7 +57,7 @@ export async function withReadOnlyStore<T>(
   }
   using copied = new ReadOnlyStore(directory, options);
   copied.switchToCopy();
-  return await readStore(copied, use, verifiesAll);
+  return await readStore(copied, use);
 }
 
 /** Like withReadOnlyStore(), for a store in a file that only this process has. It leaves the file open. */
@@ -66,7 +67,7 @@ export async function withStoreFile<T>(
   use: UseStore<T>,
 ): Promise<T> {
   using store = new ReadOnlyStore('.', { verifiesAll, onRead: reportReads(report) }, file);
-  return await readStore(store, use, verifiesAll);
+  return await readStore(store, use);
 }
 
 /** Returns true if the error reports that a part of a store's file is damaged or unreadable. */
@@ -79,16 +80,12 @@ export function reportReads(report: ReportProgress | undefined): (bytes: number)
   return (bytes) => report?.(() => `reading the store, ${shortBytes(bytes)} so far`);
 }
 
-async function readStore<T>(
-  store: ReadOnlyStore,
-  use: UseStore<T>,
-  verifiesAll: boolean,
-): Promise<T> {
+async function readStore<T>(store: ReadOnlyStore, use: UseStore<T>): Promise<T> {
   await using tango = await openReadOnly(store);
   const snapshot = await tango.at(tango.log.tailSync()).catch(async (error) => {
-    // If only `log.append` is used, no checkpoint covers a trimmed prefix. Such a log is intact, but an
-    // export must still fail: the prefix may have had objects.
-    if (!verifiesAll || !isTrimmedError(error)) throw error;
+    // If only `log.append` is used, no checkpoint covers a trimmed prefix. That prefix had no objects,
+    // because trimPrefix() rejects their entries.
+    if (!isTrimmedError(error)) throw error;
     for await (const { position } of tango.log.entries()) {
       if (!store.isApplicationEntry(position)) throw error;
     }

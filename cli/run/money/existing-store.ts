@@ -17,7 +17,9 @@ export async function checkExistingStore(
   if (!hasStore(directory)) return;
   await withReadOnlyStore(
     directory,
-    async (snapshot) => {
+    async (snapshot, tango) => {
+      // A log that was trimmed without a checkpoint cannot get objects.
+      if (snapshot.position < tango.log.tailSync()) throw foreignStoreError(directory);
       const foreign = snapshot
         .named()
         .find((object) => !isLockTable(object) && !OBJECT_NAMES.test(object.name));
@@ -31,7 +33,8 @@ export async function checkExistingStore(
   );
 }
 
-function foreignStoreError(directory: string, object: string): Error {
+function foreignStoreError(directory: string, object?: string): Error {
   const text = 'the store was not created by `tangolog run`; use another directory';
-  return new Error(`${text}: directory=${directory}, object=${JSON.stringify(object)}`);
+  const details = object === undefined ? '' : `, object=${JSON.stringify(object)}`;
+  return new Error(`${text}: directory=${directory}${details}`);
 }
