@@ -1,5 +1,6 @@
 /** `tangolog backup`: copies a store, whether it is open or not, into a new store. */
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
+import { type Ownership, ownershipOfCopy } from '../../runtime/journal/file-ownership.ts';
 import type { JournalFile } from '../../runtime/journal/journal-folder.ts';
 import type { JournalContents } from '../../runtime/journal/journal-reader.ts';
 import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
@@ -8,7 +9,12 @@ import {
   directoryError,
   hasStore,
 } from '../../runtime/journal/store-directory.ts';
-import { installStore, NEW_NAME, removeTemporaryStore } from '../../runtime/journal/store-file.ts';
+import {
+  installStore,
+  NEW_NAME,
+  removeTemporaryStore,
+  STORE_NAME,
+} from '../../runtime/journal/store-file.ts';
 import type { ReportProgress } from '../text/delayed-progress.ts';
 import { reportReads } from './read-only-log.ts';
 
@@ -23,7 +29,8 @@ export async function backUpStore(
   report?: ReportProgress,
 ): Promise<JournalContents> {
   using store = new ReadOnlyStore(directory, { onRead: reportReads(report) });
-  const { source } = await writeNewStore(to, async (file) => store.copyTo(file));
+  const ownership = ownershipOfCopy(join(directory, STORE_NAME));
+  const { source } = await writeNewStore(to, async (file) => store.copyTo(file), ownership);
   // In an open store, an incomplete last batch is a write in progress.
   return (await store.mayHaveChanged()) ? { ...source, cutBytes: 0 } : source;
 }
@@ -36,13 +43,14 @@ export async function backUpStore(
 export async function writeNewStore<T>(
   to: string,
   write: (file: JournalFile) => Promise<T>,
+  ownership?: Ownership,
 ): Promise<T> {
   // Check BEFORE locking, which writes to the directory: the arguments may be swapped or equal.
   checkHasNoStore(resolve(to));
   const { path, lock, folder } = await acquireDirectory(to, 'backup');
   try {
     checkHasNoStore(path);
-    const file = folder.create(NEW_NAME);
+    const file = folder.create(NEW_NAME, ownership);
     try {
       const result = await write(file);
       file.sync();

@@ -7,6 +7,13 @@ import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { retryWhileBusy } from '../../runtime/journal/busy-files.ts';
 import { DiskFolder } from '../../runtime/journal/disk-folder.ts';
+import {
+  copyOwnership,
+  type Ownership,
+  ownershipOfCopy,
+  PRIVATE_MODE,
+} from '../../runtime/journal/file-ownership.ts';
+import { STORE_NAME } from '../../runtime/journal/store-file.ts';
 import { SIGNALS } from '../interrupts.ts';
 import { UsageError } from '../text/option-values.ts';
 import { isWithin, realPathOf } from './folder-paths.ts';
@@ -40,9 +47,16 @@ export function exportTarget(directory: string, file?: string, isZipped = false)
   const isSpecial =
     isDevice || path.startsWith('/dev/fd/') || (existsSync(path) && !statSync(path).isFile());
   const toPath = isSpecial ? toFile : replaceAtomically;
+  const ownership = isSpecial ? undefined : ownershipOfExport(path, join(directory, STORE_NAME));
   const isGzip = isZipped || /\.gz$/i.test(path);
   return (produce) =>
-    toPath(path, file, (write) => (isGzip ? withGzip(write, produce) : produce(write)));
+    toPath(path, file, (write) => (isGzip ? withGzip(write, produce) : produce(write)), ownership);
+}
+
+/** A file that is replaced passes on its ownership. A new file is no more readable than the store's file. */
+function ownershipOfExport(path: string, log: string): Ownership | undefined {
+  if (existsSync(path)) return statSync(path);
+  return existsSync(log) ? ownershipOfCopy(log) : undefined;
 }
 
 /** Returns the message of a system error without the system call and path. */
@@ -76,7 +90,12 @@ async function withGzip<T>(write: Write, produce: Producer<T>): Promise<T> {
 }
 
 /** Writes a temporary file and renames it to `path`. `name` is the file name for error messages. */
-async function replaceAtomically<T>(path: string, name: string, produce: Producer<T>): Promise<T> {
+async function replaceAtomically<T>(
+  path: string,
+  name: string,
+  produce: Producer<T>,
+  ownership?: Ownership,
+): Promise<T> {
   const unfinished = join(dirname(path), `.${basename(path)}.${process.pid}.unfinished`);
   const onSignal = (signal: NodeJS.Signals): void => {
     rmSync(unfinished, { force: true });
@@ -85,7 +104,7 @@ async function replaceAtomically<T>(path: string, name: string, produce: Produce
   };
   for (const signal of SIGNALS) process.once(signal, onSignal);
   try {
-    const result = await toFile(unfinished, name, produce);
+    const result = await toFile(unfinished, name, produce, ownership);
     install(unfinished, path, name);
     return result;
   } finally {
@@ -110,11 +129,17 @@ function describeFailure(name: string, error: unknown): string {
   return `the file cannot be written: file=${name}: ${reasonOf(error)}`;
 }
 
-async function toFile<T>(path: string, name: string, produce: Producer<T>): Promise<T> {
-  const file: FileHandle = await open(path, 'w').catch((error) => {
+async function toFile<T>(
+  path: string,
+  name: string,
+  produce: Producer<T>,
+  ownership?: Ownership,
+): Promise<T> {
+  const file: FileHandle = await open(path, 'w', ownership && PRIVATE_MODE).catch((error) => {
     throw new UsageError(describeFailure(name, error));
   });
   try {
+    if (ownership !== undefined) copyOwnership(file.fd, ownership);
     const result = await produce((piece) =>
       file.appendFile(piece).catch((error) => {
         throw new Error(describeFailure(name, error));

@@ -7,6 +7,7 @@ import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
 import { countTrimmed } from '../log/trimmed-count.ts';
+import { ownershipOfCopy } from './file-ownership.ts';
 import { Mark, writeMark } from './header-marks.ts';
 import type { JournalFolder } from './journal-folder.ts';
 import { EMPTY, JournalWriter } from './journal-writer.ts';
@@ -61,7 +62,10 @@ export async function backUp(log: BackupSource, directory: string): Promise<Posi
 
 /** Makes one attempt. Resolves to undefined if a trim invalidated it. An incomplete copy is removed. */
 async function tryBackUp(log: BackupSource, folder: JournalFolder): Promise<Position | undefined> {
-  const store = createTemporaryStore(folder, shapeOf(log.client.memory.sizes, randomInt(ID_END)));
+  const { sizes, sharedFile } = log.client.memory;
+  const source = sharedFile.descriptor();
+  const ownership = source < 0 ? undefined : ownershipOfCopy(source);
+  const store = createTemporaryStore(folder, shapeOf(sizes, randomInt(ID_END)), ownership);
   let isComplete = false;
   try {
     const end = await log.run(copy(log, store));

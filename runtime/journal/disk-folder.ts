@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { retryWhileBusy } from './busy-files.ts';
-import { copyOwnership } from './file-ownership.ts';
+import { copyOwnership, type Ownership, PRIVATE_MODE } from './file-ownership.ts';
 import type { JournalFile, JournalFolder, ReadableFile } from './journal-folder.ts';
 import { STORE_NAME } from './store-file.ts';
 
@@ -46,19 +46,19 @@ export class DiskFolder implements JournalFolder {
   }
 
   /**
-   * If the folder has a store, the new file gets the owner and mode of that store's file. Otherwise the
-   * folder may be new, so its own path is made durable first.
+   * If the folder has no store, the folder may be new, so its own path is made durable first.
+   * @param ownership Defaults to the ownership of the folder's store, if there is one.
    */
-  create(name: string): JournalFile {
+  create(name: string, ownership?: Ownership): JournalFile {
     const store = unlessMissing(() => fs.statSync(join(this.#path, STORE_NAME)));
     if (store === undefined) this.#syncParents();
     // Unlink instead of truncating, which would follow symlinks and affect others that have the file open.
     this.remove(name);
-    // Start private: a descriptor that another user opens now would still work after the mode is set.
-    const mode = store === undefined ? 0o666 : 0o600;
+    const wanted = ownership ?? store;
+    const mode = wanted === undefined ? 0o666 : PRIVATE_MODE;
     const file = retryWhileBusy(() => this.#open(name, 'wx+', mode), this.#platform);
     try {
-      if (store !== undefined) copyOwnership(file.descriptor, store);
+      if (wanted !== undefined) copyOwnership(file.descriptor, wanted);
     } catch (error) {
       file.close();
       throw error;
@@ -345,6 +345,6 @@ export function unlessMissing<T>(call: () => T): T | undefined {
   }
 }
 
-function codeOf(error: unknown): string | undefined {
+export function codeOf(error: unknown): string | undefined {
   return (error as NodeJS.ErrnoException).code;
 }

@@ -1,5 +1,5 @@
-/** Gives a new file of a store the owner and mode of `log`, whichever user and umask created it. */
-import { fchmodSync, fchownSync, fstatSync } from 'node:fs';
+/** Derives the owner and mode of a store's new files, and of its copies, from `log`. */
+import { fchmodSync, fchownSync, fstatSync, statSync } from 'node:fs';
 
 export interface Ownership {
   readonly uid: number;
@@ -10,6 +10,22 @@ export interface Ownership {
 /** The codes with which a user who lacks the right, or a file system without owners, rejects a change. */
 const NOT_ALLOWED_CODES = ['EPERM', 'EACCES', 'EINVAL', 'ENOTSUP', 'ENOSYS'];
 const [PERMISSION_BITS, GROUP_BITS, OTHER_BITS] = [0o777, 0o070, 0o007];
+const [GROUP_READ, OTHER_READ] = [0o040, 0o004];
+/** The mode with which to create a file before copyOwnership(). An open descriptor outlasts a later mode. */
+export const PRIVATE_MODE = 0o600;
+/** The user id with which fchown() changes nothing. */
+const SAME_OWNER = -1;
+
+/**
+ * Returns the ownership for a backup or an export of the store's file, so that no more users can read it.
+ * Returns undefined if all users can read the store's file. The copy is then like any new file.
+ * @param log The path or the descriptor of the store's file.
+ */
+export function ownershipOfCopy(log: string | number): Ownership | undefined {
+  const { gid, mode } = typeof log === 'number' ? fstatSync(log) : statSync(log);
+  if (mode & OTHER_READ) return undefined;
+  return { uid: SAME_OWNER, gid, mode: PRIVATE_MODE | (mode & GROUP_READ) };
+}
 
 /**
  * Sets the owner, group and permission bits of an open file or directory, as far as this user may. Only root

@@ -3,6 +3,7 @@
  * fails throws a system error with a `code`.
  */
 import { constants } from 'node:os';
+import type { Ownership } from './file-ownership.ts';
 
 export interface JournalFile {
   size(): number;
@@ -29,8 +30,8 @@ export type ReadableFile = Pick<JournalFile, 'size' | 'read'>;
 
 export interface JournalFolder {
   open(name: string): JournalFile | undefined;
-  /** Creates an empty file, replacing any existing file of that name. */
-  create(name: string): JournalFile;
+  /** Creates an empty file, replacing any existing file of that name. See DiskFolder for `ownership`. */
+  create(name: string, ownership?: Ownership): JournalFile;
   /** Renames a file, replacing any existing file named `to`. */
   rename(from: string, to: string): void;
   remove(name: string): void;

@@ -1,4 +1,5 @@
 /** Creates and opens the single file of a store. A new file is built under NEW_NAME and then renamed. */
+import type { Ownership } from './file-ownership.ts';
 import type { JournalFile, JournalFolder } from './journal-folder.ts';
 import { writeFully } from './journal-folder.ts';
 import { SEGMENTS_MIN, writeZeros } from './segments.ts';
@@ -25,8 +26,12 @@ export function openStore(folder: JournalFolder): StoreFile | undefined {
 }
 
 /** Creates an empty store under the temporary name. openStore() does not see it until installStore(). */
-export function createTemporaryStore(folder: JournalFolder, shape: StoreShape): StoreFile {
-  const file = folder.create(NEW_NAME);
+export function createTemporaryStore(
+  folder: JournalFolder,
+  shape: StoreShape,
+  ownership?: Ownership,
+): StoreFile {
+  const file = folder.create(NEW_NAME, ownership);
   return cleanUpOnError(file, folder, () => {
     writeFully(file, encodeShape(shape), 0);
     writeZeros(file, SHAPE_BYTES, SEGMENTS_MIN * shape.segmentBytes);

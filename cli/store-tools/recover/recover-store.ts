@@ -1,11 +1,13 @@
 /** `tangolog recover`: writes all that can be read of a store to a new store. */
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
+import { ownershipOfCopy } from '../../../runtime/journal/file-ownership.ts';
 import type { JournalFile } from '../../../runtime/journal/journal-folder.ts';
 import {
   isInUse,
   openForReading,
   ReadOnlyStore,
 } from '../../../runtime/journal/read-only-store.ts';
+import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
 import { TolerantFile } from '../../../runtime/journal/tolerant-file.ts';
 import { isHidden } from '../../../tango-objects/monitoring/object-info.ts';
 import type { ReportProgress } from '../../text/delayed-progress.ts';
@@ -30,7 +32,7 @@ export async function recoverStore(
   openForReading(resolve(directory)).close();
   if (isWithin(to, directory))
     throw new UsageError(`the new store must be outside the damaged store's directory: to=${to}`);
-  return await writeNewStore(to, async (file) => {
+  const write = async (file: JournalFile): Promise<RecoveryReport> => {
     const salvaged =
       (await tryCopyOpenStore(directory, file, report)) ??
       salvageStore(directory, file, { correctsBits: true, copiesHistory: true }, report);
@@ -45,7 +47,8 @@ export async function recoverStore(
     const isListed = ({ name, class: type, status }: ObjectReport): boolean =>
       status !== 'complete' || !isHidden({ name, type });
     return { ...salvaged, objects: salvaged.objects?.filter(isListed) ?? objects };
-  });
+  };
+  return await writeNewStore(to, write, ownershipOfCopy(join(directory, STORE_NAME)));
 }
 
 /** Calls salvage() for the store in `directory`. */
