@@ -9,12 +9,13 @@ import {
   closeSync,
   constants,
   fstatSync,
+  lstatSync,
   mkdirSync,
   openSync,
   rmdirSync,
   unlinkSync,
 } from 'node:fs';
-import { unlessMissing } from './disk-folder.ts';
+import { codeOf, unlessMissing } from './disk-folder.ts';
 import { copyOwnership, type Ownership } from './file-ownership.ts';
 
 // Windows lacks the last three flags.
@@ -23,11 +24,14 @@ const { O_RDONLY, O_RDWR, O_CREAT, O_DIRECTORY = 0, O_NOFOLLOW = 0, O_NONBLOCK =
 export const READ_FLAGS = O_RDONLY | O_NOFOLLOW | O_NONBLOCK;
 /** Without O_APPEND, because Windows cannot truncate a file that was opened for appending. */
 export const WRITE_FLAGS = O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK;
-const [READ_BITS, OWNER_BITS] = [0o444, 0o700];
+const [READ_BITS, WRITE_BITS, OWNER_BITS] = [0o444, 0o222, 0o700];
 
 /** Removes a file that could not be opened with WRITE_FLAGS. Rethrows `error` if that would not help. */
-export function removeUnusable(path: string, error: unknown): void {
+export function removeUnusable(path: string, error: unknown, platform = process.platform): void {
   if (!isDenied(error) && codeOf(error) !== 'ELOOP') throw error;
+  // Windows also denies access while a deleted file lingers. By now the name may belong to a new file of
+  // another process, so remove only a file that has the read-only attribute.
+  if (platform === 'win32' && !isReadOnly(path)) throw error;
   try {
     unlinkSync(path);
   } catch {
@@ -89,10 +93,12 @@ function adoptFolder(path: string, { uid, gid, mode }: Ownership): void {
   }
 }
 
-function isDenied(error: unknown): boolean {
-  return codeOf(error) === 'EACCES' || codeOf(error) === 'EPERM';
+function isReadOnly(path: string): boolean {
+  let mode = WRITE_BITS;
+  succeeds(() => (mode = lstatSync(path).mode));
+  return (mode & WRITE_BITS) === 0;
 }
 
-function codeOf(error: unknown): string | undefined {
-  return (error as NodeJS.ErrnoException).code;
+function isDenied(error: unknown): boolean {
+  return codeOf(error) === 'EACCES' || codeOf(error) === 'EPERM';
 }
