@@ -2,8 +2,10 @@
  * How an attempt ends at the data limit. Results and errors count as data, but a job must always be able to
  * end, or a backlog that fills the log could never be cleared. Small outcomes are therefore always accepted
  * (job-growth.ts). If a larger outcome is rejected, an error is shortened, and a result fails its job.
+ * If the log or the disk lacks space for another reason, a result waits for it, like any other change.
  */
 import { encodedSize } from '../../runtime/objects/base/state-growth.ts';
+import { isDataLimit } from '../../runtime/objects/records/change-errors.ts';
 import {
   ABANDON,
   COMPLETE,
@@ -43,12 +45,15 @@ export function hasLargeOutcome(operation: Operation<unknown>): boolean {
 
 /**
  * Returns the operation to write in place of an operation that failed with `error`. Rethrows the error unless
- * a large outcome did not fit. For a result, throws the kind of error that an unstorable value causes.
+ * a large outcome did not fit. For a result at the data limit, throws the kind of error that an unstorable
+ * value causes.
  */
 export function shortened<T>(operation: Operation<T>, error: unknown): Operation<T> {
   const isFull = codeOf(error) === 'ERR_LOG_FULL' || codeOf(error) === 'ERR_DISK_FULL';
   if (!isFull || !hasLargeOutcome(operation)) throw error;
-  if (hasResult(operation)) throw new Error('the data limit is reached', { cause: error });
+  if (hasResult(operation)) {
+    throw isDataLimit(error) ? new Error('the data limit is reached', { cause: error }) : error;
+  }
   const text = `${(outcomeOf(operation) as string).slice(0, SMALL_OUTCOME_MAX - 1)}…`;
   const short: [...Operation<T>] = [...operation];
   short[operation[0] === LATE_ERROR ? 5 : 6] = text;

@@ -14,6 +14,7 @@ import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { OBJECT_BYTES } from '../base/state-growth.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
+import { dataLimitError } from '../records/change-errors.ts';
 import { describeSizes, type LogClient, type Procedure, pause } from '../records/log.ts';
 import { BATCH_HEADER_BYTES, type ObjectId, type ObjectRecord } from '../records/record.ts';
 import type { Checkpointer } from './checkpointer.ts';
@@ -211,7 +212,7 @@ export class DataQuota {
       return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
     }
     const text = `the objects have reached their limit: ${sizes} ${space.describeLimit()}`;
-    return new TangoError('ERR_LOG_FULL', `${text}; delete something, or ${space.adviceOnLimit()}`);
+    return dataLimitError(`${text}; delete something, or ${space.adviceOnLimit()}`);
   }
 
   /** Returns an error if the disk is so full that deletions of `bytes` exceed the space reserved for them. */

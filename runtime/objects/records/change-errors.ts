@@ -14,6 +14,23 @@ export function isFull(error: unknown): boolean {
   return isLogFull(error) && error.position === undefined;
 }
 
+const dataLimitErrors = new WeakSet<TangoError>();
+
+/** The error for a change that would make the objects' data exceed its share of the log's limit. */
+export function dataLimitError(text: string): TangoError {
+  const error = new TangoError('ERR_LOG_FULL', text);
+  dataLimitErrors.add(error);
+  return error;
+}
+
+/**
+ * Returns true for a dataLimitError(). That condition lasts until data is deleted, whereas a full disk or a
+ * log that cannot be trimmed may accept the same change later.
+ */
+export function isDataLimit(error: unknown): boolean {
+  return error instanceof TangoError && dataLimitErrors.has(error);
+}
+
 /** Returns true if an actor has exited. The log is then closed, which OpenState reports. */
 export function isExit(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_ACTOR_EXITED';

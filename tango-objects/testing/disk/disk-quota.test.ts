@@ -109,6 +109,25 @@ for (const processes of [false, true]) {
     assert.equal(run(program, { processes }), ['40']);
   });
 
+  test(`${kind} stores the result of a job once the quota is raised`, () => {
+    const program = `setQuota(12);
+      const tango = await open(options);
+      const [map, jobs] = [await tango.map('m'), await tango.jobs('j')];
+      await jobs.add(0, { key: 'a', keepMs: 600_000 });
+      let [reads, first] = [0, 0];
+      const work = jobs.work(async () => {
+        for (let key = 0; (await outcome(map.set(key, value))) === 'ok'; key++);
+        return { get text() { reads++; return value + value; } };
+      });
+      while ((first = reads) === 0) await setTimeout(20);
+      while (reads === first && jobs.stats().running > 0) await setTimeout(20);
+      setQuota(1000);
+      console.log((await jobs.result('a')).text.length);
+      await tango.close();
+      await work;`;
+    assert.equal(run(program, { processes }), ['100000']);
+  });
+
   for (const [durability, count] of [
     ['commit', 1],
     ['commit', 60],

@@ -163,4 +163,27 @@ for (const [name, handler] of Object.entries(OUTCOMES)) {
   );
 }
 
+test('a result waits while the log cannot be trimmed', async () => {
+  const tango = await logs.open({ ...SMALL, compaction: false });
+  const [jobs, filler] = [await tango.jobs('jobs'), await tango.register('filler')];
+  const key = await jobs.add(0, { keepMs: DAY });
+  let reads = 0;
+  const run = async (): Promise<unknown> => {
+    for (let i = 0; (await codeOf(() => filler.set(LARGE + i))) !== 'ERR_LOG_FULL'; i++);
+    // Each attempt to store the result calls the getter.
+    return {
+      get text() {
+        reads++;
+        return LARGE + LARGE;
+      },
+    };
+  };
+  works.push(jobs.work(run));
+  await until('the result has been written once', () => reads > 0);
+  const first = reads;
+  await until('the write is retried', () => reads > first || jobs.stats().running === 0);
+  await tango.forget(await tango.checkpoint());
+  assert.equal(await within(TIMEOUT_MS, 'the result', jobs.result(key)), { text: LARGE + LARGE });
+});
+
 test.run();
