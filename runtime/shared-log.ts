@@ -395,15 +395,29 @@ export class SharedLog {
       if (sharedStore !== undefined && gateway !== undefined) yield* gateway.sync();
       return yield* reader.sync();
     }
+    const run = <T>(procedure: Procedure<T>): Promise<T> => timeSliced(this.#run(procedure));
+    const runSync = <T>(procedure: Procedure<T>): T => this.#runSync(procedure);
     return {
       stream,
-      sync: () => timeSliced(this.#run(sync())),
-      syncSync: () => this.#runSync(sync()),
-      readnext: () => timeSliced(this.#run(reader.next())),
-      readnextSync: () => this.#runSync(reader.next()),
-      playSync: (handler) => {
+      sync() {
+        return hasOptions(arguments, 0) ? rejectSurplus('sync', arguments, 0) : run(sync());
+      },
+      syncSync() {
+        if (hasOptions(arguments, 0)) throw surplusError('syncSync', arguments, 0);
+        return runSync(sync());
+      },
+      readnext() {
+        if (hasSurplus(arguments, 0)) return rejectSurplus('readnext', arguments, 0);
+        return run(reader.next());
+      },
+      readnextSync() {
+        if (hasSurplus(arguments, 0)) throw surplusError('readnextSync', arguments, 0);
+        return runSync(reader.next());
+      },
+      playSync(handler) {
+        if (hasSurplus(arguments, 1)) throw surplusError('playSync', arguments, 1);
         if (typeof handler !== 'function') throw invalid('handler', handler, 'a function');
-        return this.#runSync(reader.play(handler));
+        return runSync(reader.play(handler));
       },
     };
   }

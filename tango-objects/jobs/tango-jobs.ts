@@ -185,6 +185,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * ```
    */
   add(data: T, options: JobOptions = {}): Promise<string> {
+    if (hasSurplus(arguments, 2)) return rejectSurplus('add', arguments, 2);
     if (this.#binding.isInBody()) return Promise.resolve(this.addSync(data, options));
     return timeSliced(this.#add(data, options));
   }
@@ -194,6 +195,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * Elsewhere the call blocks until the job is in the log. See {@link add}.
    */
   addSync(data: T, options: JobOptions = {}): string {
+    if (hasSurplus(arguments, 2)) throw surplusError('addSync', arguments, 2);
     const operation = this.#submissions.operationOf(data, options);
     this.writeSync(operation, [conflictKeyOfJob(operation[1])]);
     return operation[1];

@@ -81,6 +81,7 @@ async function objectRows(tango: Tango): Promise<Row[]> {
         ...{ list: ['waiting'], limit: [{}], work: [nothing] },
       },
     ],
+    [await tango.jobs('jobs'), { add: ['name', undefined] }],
     [await runningJob(tango), { ...each('finish'), ...each('retryIn fail progress', 1) }],
     [lock, each('acquire tryAcquire')],
     [await lock.acquire(), each('release')],
@@ -114,6 +115,7 @@ function connectionRows(tango: Tango): Row[] {
         ...{ append: [BYTES], appendMany: [[BYTES]], stream: [1, 0] },
       },
     ],
+    [tango.log.stream(1), { ...each('sync readnext'), playSync: [nothing] }],
     [
       tango.pool({ module: 'data:text/javascript,', minThreads: 0, maxThreads: 1 }),
       { ...each('stats drained close'), onceBelow: [1], run: ['task', 1] },
