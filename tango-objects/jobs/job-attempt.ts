@@ -13,7 +13,7 @@ import {
   rejectOperation,
 } from './job-endings.ts';
 import type { JobEntry } from './job-entry.ts';
-import { errorText, isCausedBy, publishFailure, retriesLeftOf } from './job-failure.ts';
+import { errorText, isCausedBy, publishFailure } from './job-failure.ts';
 import {
   ABANDON,
   COMPLETE,
@@ -26,7 +26,7 @@ import {
   SET_RESULT,
 } from './job-operation.ts';
 import { codeOf, isValueError, untilRecorded } from './job-retries.ts';
-import { runOf } from './job-rules.ts';
+import { type FailedAttempt, runOf } from './job-rules.ts';
 import type { JobsContext } from './jobs-context.ts';
 import type { Slot } from './thread-slots.ts';
 
@@ -228,8 +228,10 @@ export class Attempt<T> implements JobControl {
     const { name, random } = this.#context;
     const { entry } = this;
     const text = errorText(error);
-    const wasRunning = await this.#write((now) => rejectOperation(entry, now, text, random));
-    if (wasRunning) publishFailure(name(), entry, retriesLeftOf(entry), error);
+    const failed = await this.#write<FailedAttempt<T> | false>((now) =>
+      rejectOperation(entry, now, text, random),
+    );
+    if (failed) publishFailure(name(), entry, failed.retriesLeft, error);
   }
 
   async #recordLateError(error: unknown): Promise<void> {
@@ -248,7 +250,7 @@ export class Attempt<T> implements JobControl {
     }
   }
 
-  #write(build: (now: number) => Operation<T>): Promise<boolean> {
+  #write<R = boolean>(build: (now: number) => Operation<T>): Promise<R> {
     const { change, now } = this.#context;
     return untilRecorded(() => change(build(now())));
   }

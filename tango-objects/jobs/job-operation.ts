@@ -267,6 +267,8 @@ export type Operation<T> =
   | readonly [typeof LEAVE, thread: number, now: number]
   | Recover;
 
+export type OperationOf<T, Code> = Extract<Operation<T>, { readonly 0: Code }>;
+
 /** Builds the operation that adds a job. */
 export function submitOperation<T>(
   key: string,
@@ -282,7 +284,7 @@ export function submitOperation<T>(
   return operation;
 }
 
-export function limitOf(operation: Extract<Operation<unknown>, { 0: typeof LIMIT }>): JobLimit {
+export function limitOf(operation: OperationOf<unknown, typeof LIMIT>): JobLimit {
   return { concurrency: operation[1], max: operation[2], perMs: operation[3] };
 }
 

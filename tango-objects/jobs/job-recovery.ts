@@ -8,7 +8,7 @@ import { recoverOperation } from './job-endings.ts';
 import { publishFailure } from './job-failure.ts';
 import { FLAG_THREADS, PAUSE, ThreadFlag } from './job-operation.ts';
 import { checkMs } from './job-options.ts';
-import { type CrashedAttempt, THREAD_ENDED } from './job-rules.ts';
+import { type FailedAttempt, THREAD_ENDED } from './job-rules.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobsContext } from './jobs-context.ts';
 
@@ -32,7 +32,7 @@ export async function recoverThread<T>(context: JobsContext<T>, thread: number):
     await change([FLAG_THREADS, sharing, ThreadFlag.CONCURRENT]);
   }
   while (knownThreads(table()).includes(thread)) {
-    const crashed = await change<CrashedAttempt<T>[]>(
+    const crashed = await change<FailedAttempt<T>[]>(
       recoverOperation(table(), thread, now(), random),
     );
     for (const { job, retriesLeft } of crashed) {

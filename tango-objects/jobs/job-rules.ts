@@ -8,8 +8,9 @@
  */
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { toStored } from '../base/stored-value.ts';
+import { jobToTake, reschedule, rewindStarts } from './clock-rules.ts';
 import { applyFormat1 } from './format-1-rules.ts';
-import { isUnscheduled, type JobEntry, type JobSpec, NEW_ISOLATION } from './job-entry.ts';
+import { type JobEntry, type JobSpec, NEW_ISOLATION } from './job-entry.ts';
 import { retriesLeftOf } from './job-failure.ts';
 import {
   ABANDON,
@@ -27,6 +28,7 @@ import {
   MOVE_START,
   type NextAt,
   type Operation,
+  type OperationOf,
   PAUSE,
   POSTPONE,
   PROGRESS,
@@ -69,38 +71,40 @@ import {
 } from './job-schedule.ts';
 import type { JobTable } from './job-table.ts';
 import { blankTerms, repeats } from './job-terms.ts';
-import { movedBack, restored, timed, timingAt } from './job-timing.ts';
-import { recentStarts, withLimit, withStart } from './queue-state.ts';
+import { restored, timed, timingAt } from './job-timing.ts';
+import { withLimit, withStart } from './queue-state.ts';
 import { moveStart } from './start-permit.ts';
 
 /** The stored error of an attempt that crashed. crash() also uses it to recognize a second crash in a row. */
 export const THREAD_ENDED = 'the thread that ran it has ended';
 /** An isolated job that had to start beside other jobs fails permanently after this many shared crashes. */
 const SHARED_CRASHES_MAX = 5;
-/** A take gives up after it has restored the times of this many jobs. The thread then takes again. */
-const RESTORED_MAX = 256;
 
-type OperationOf<T, Code> = Extract<Operation<T>, { readonly 0: Code }>;
-/** The operations that apply to a running attempt. */
+/** The operations that apply to a running attempt, apart from REJECT. */
 type AttemptCode =
   | typeof COMPLETE
-  | typeof REJECT
   | typeof RELEASE
   | typeof ABANDON
   | typeof POSTPONE
   | typeof PROGRESS;
 
-/** An attempt that ended because its thread crashed. */
-export interface CrashedAttempt<T> {
+/** An attempt that threw, timed out, or ended because its thread crashed. */
+export interface FailedAttempt<T> {
   readonly job: JobEntry<T>;
   readonly retriesLeft: number;
 }
 
 /**
  * A take returns the job, or undefined. An AttemptCode returns whether the attempt was still running, DELETE,
- * RUN_NOW and SET_RESULT whether they found their job, and RECOVER the crashed attempts.
+ * RUN_NOW and SET_RESULT whether they found their job, and RECOVER the crashed attempts. REJECT returns the
+ * failed attempt, or false if it was no longer running.
  */
-export type JobResult<T> = JobEntry<T> | CrashedAttempt<T>[] | boolean | undefined;
+export type JobResult<T> =
+  | JobEntry<T>
+  | FailedAttempt<T>
+  | FailedAttempt<T>[]
+  | boolean
+  | undefined;
 
 /** Throws ERR_UNSUPPORTED for an unknown operation, and changes nothing in that case. */
 export function applyOperation<T>(table: JobTable<T>, stored: Operation<T>): JobResult<T> {
@@ -110,8 +114,9 @@ export function applyOperation<T>(table: JobTable<T>, stored: Operation<T>): Job
     case TAKE:
     case TAKE_ISOLATED:
       return take(table, operation);
-    case COMPLETE:
     case REJECT:
+      return reject(table, operation, isTimed);
+    case COMPLETE:
     case RELEASE:
     case ABANDON:
     case POSTPONE:
@@ -129,11 +134,8 @@ export function applyOperation<T>(table: JobTable<T>, stored: Operation<T>): Job
       return runNow(table, operation[1], operation[2], isTimed);
     case RESCHEDULE:
       return void reschedule(table, operation);
-    case REWIND_STARTS: {
-      const starts = recentStarts(table.queue).map((time) => Math.min(time, operation[1]));
-      table.queue = withLimit(table.queue, table.limit, starts);
-      return undefined;
-    }
+    case REWIND_STARTS:
+      return void rewindStarts(table, operation[1]);
     case LIMIT:
       table.queue = withLimit(table.queue, limitOf(operation));
       return undefined;
@@ -222,33 +224,6 @@ function runNow<T>(table: JobTable<T>, key: string, now: number, isTimed: boolea
   return true;
 }
 
-function reschedule<T>(
-  table: JobTable<T>,
-  [, key, setAt, now, nextAt]: OperationOf<T, typeof RESCHEDULE>,
-): void {
-  const job = table.get(key);
-  if (job?.timing?.setAt !== setAt || job.worker !== undefined) return;
-  if (!isUnscheduled(job)) return table.set(movedBack(job, now, nextAt));
-  const next = followingJob(job, now, nextAt);
-  if (next !== undefined) table.set({ ...table.create(key, next), kept: job.kept });
-}
-
-/** Returns the job that a take assigns. First restores the moved jobs that it finds, which may not be due. */
-function jobToTake<T>(
-  table: JobTable<T>,
-  [code, worker, now]: OperationOf<T, typeof TAKE | typeof TAKE_ISOLATED>,
-): JobEntry<T> | undefined {
-  for (let count = 0; count < RESTORED_MAX; count++) {
-    const key = table.next(worker, now, code === TAKE_ISOLATED);
-    if (key === undefined) break;
-    const job = table.get(key)!;
-    const unmoved = restored(job, now);
-    if (unmoved === job) return job;
-    table.set(unmoved);
-  }
-  return undefined;
-}
-
 function take<T>(
   table: JobTable<T>,
   operation: OperationOf<T, typeof TAKE | typeof TAKE_ISOLATED>,
@@ -287,10 +262,6 @@ function applyToAttempt<T>(
   switch (operation[0]) {
     case COMPLETE:
       return complete(table, job, operation);
-    case REJECT: {
-      const [, , , , , , error, ...decisions] = operation;
-      return fail(table, { ...job, error, isolation: undefined }, now, decisions);
-    }
     case ABANDON: {
       const [, , , , , , error, nextAt] = operation;
       return failPermanently(table, { ...job, error, isolation: undefined }, now, nextAt);
@@ -315,11 +286,27 @@ function complete<T>(table: JobTable<T>, job: JobEntry<T>, operation: Complete):
   else table.set(after);
 }
 
-/** Schedules a retry, or fails the job permanently. `job` already contains the attempt's error. */
-function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number, decisions: Decisions): void {
+function reject<T>(
+  table: JobTable<T>,
+  operation: OperationOf<T, typeof REJECT>,
+  isTimed: boolean,
+): FailedAttempt<T> | false {
+  const [, , , , , now, error, ...decisions] = operation;
+  const running = table.runningJob(runOfOperation(operation));
+  if (running === undefined) return false;
+  const job = { ...(isTimed ? timed(running, now) : running), error, isolation: undefined };
+  return { job, retriesLeft: fail(table, job, now, decisions) };
+}
+
+/**
+ * Schedules a retry, or fails the job permanently, and returns how many retries the run has left. `job`
+ * already contains the attempt's error.
+ */
+function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number, decisions: Decisions): number {
   const dueAt = retryTimeOf(job, now, decisions);
   if (dueAt === undefined) failPermanently(table, job, now, /* nextAt */ decisions[0]);
   else requeue(table, { ...job, dueAt, timing: timingAt(job, now) }, now);
+  return dueAt === undefined ? 0 : retriesLeftOf(job);
 }
 
 /**
@@ -371,7 +358,7 @@ function stop<T>(table: JobTable<T>, threads: readonly number[], now: number): v
 }
 
 /** Handles the jobs of a thread that exited without closing the log. `keys` is some or all of its jobs. */
-function recover<T>(table: JobTable<T>, operation: Recover, isTimed: boolean): CrashedAttempt<T>[] {
+function recover<T>(table: JobTable<T>, operation: Recover, isTimed: boolean): FailedAttempt<T>[] {
   const [, thread, now, keys, decisions] = operation;
   settleAll(table, thread);
   const { length } = table.keysOf(thread);
@@ -380,7 +367,7 @@ function recover<T>(table: JobTable<T>, operation: Recover, isTimed: boolean): C
   const wasAlone = !table.hasFlag(thread, ThreadFlag.CONCURRENT);
   const wasOrderly =
     table.hasFlag(thread, ThreadFlag.TERMINATING) || table.hasFlag(thread, ThreadFlag.MIGRATING);
-  const crashed: CrashedAttempt<T>[] = [];
+  const crashed: FailedAttempt<T>[] = [];
   for (const [i, key] of keys.entries()) {
     const found = table.get(key);
     const job = found && isTimed ? timed(found, now) : found;
@@ -416,8 +403,7 @@ function crash<T>(
   const crashed = { ...job, error: THREAD_ENDED };
   if (wasAlone || (isFirst && retriesLeft > 0)) {
     const isolation = isFirst ? undefined : (job.isolation ?? NEW_ISOLATION);
-    fail(table, { ...crashed, isolation }, now, decisions);
-    return retriesLeft;
+    return fail(table, { ...crashed, isolation }, now, decisions);
   }
   const sharedCrashes = job.isolation === undefined ? 0 : job.isolation.sharedCrashes + 1;
   if (job.isolation?.hasJoined && sharedCrashes >= SHARED_CRASHES_MAX) {

@@ -13,7 +13,7 @@ import { hasBegun, type JobEntry } from './job-entry.ts';
 import { DELETE, EXPIRE, limitOperation, POSTPONE, RUN_NOW } from './job-operation.ts';
 import type { JobOptions } from './job-options.ts';
 import { JobQueue } from './job-queue.ts';
-import { runOf } from './job-rules.ts';
+import { type FailedAttempt, runOf } from './job-rules.ts';
 import { repeats } from './job-terms.ts';
 import { Jobs, THREAD, WORKER } from './testing/table-driver.ts';
 
@@ -37,8 +37,10 @@ function jobsWith(now: number, options: JobOptions): Jobs {
   return jobs;
 }
 
-function reject(jobs: Jobs, run: JobEntry<number>, now: number): void {
-  jobs.apply(rejectOperation(run, now, 'no', () => 0));
+/** Fails an attempt, and returns the number of retries that are left. */
+function reject(jobs: Jobs, run: JobEntry<number>, now: number): number {
+  const failed = jobs.apply(rejectOperation(run, now, 'no', () => 0));
+  return (failed as FailedAttempt<number>).retriesLeft;
 }
 
 for (const [name, hourly] of Object.entries(HOURLY)) {
@@ -57,8 +59,17 @@ for (const [name, hourly] of Object.entries(HOURLY)) {
   test(`${name}: an extra run that keeps failing leaves the planned run all its retries`, () => {
     const jobs = jobsWith(0, { ...hourly, backoffMs: 4 * MINUTE });
     jobs.apply([RUN_NOW, 'a', 50 * MINUTE]);
-    for (const now of [50 * MINUTE, 54 * MINUTE]) reject(jobs, jobs.take(now), now);
+    const left = [50 * MINUTE, 54 * MINUTE].map((now) => reject(jobs, jobs.take(now), now));
+    assert.equal(left, [10, 0]);
     assert.equal([jobs.firstDue(), jobs.take(HOUR).attempt], [HOUR, 1]);
+  });
+
+  test(`${name}: an extra run that crashes has no retries left if the planned run is next`, () => {
+    const jobs = jobsWith(0, { ...hourly, backoffMs: HOUR });
+    jobs.apply([RUN_NOW, 'a', MINUTE]);
+    jobs.take(MINUTE);
+    const crashed = jobs.apply(recoverOperation(jobs, THREAD, MINUTE, () => 0));
+    assert.equal([(crashed as FailedAttempt<number>[])[0].retriesLeft, jobs.firstDue()], [0, HOUR]);
   });
 
   test(`${name}: a late run does not swallow the next run, but a slow job skips it`, () => {
