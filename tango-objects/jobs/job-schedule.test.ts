@@ -118,6 +118,16 @@ for (const [name, hourly] of Object.entries(HOURLY)) {
       jobs.runAll(YEAR);
       jobs.apply([RUN_NOW, 'a', YEAR + MINUTE]);
     },
+    'replaces another schedule': (jobs) => {
+      jobs.add('a', 0, { cron: '30 * * * *' });
+      jobs.add('a', YEAR, hourly);
+    },
+    'replaces another schedule during a run': (jobs) => {
+      jobs.add('a', 0, { cron: '30 * * * *' });
+      const run = jobs.take(HOUR);
+      jobs.add('a', YEAR, hourly);
+      reject(jobs, run, HOUR);
+    },
     'is added as a successor': (jobs) => {
       jobs.add('a', YEAR);
       const run = jobs.take(YEAR);

@@ -100,8 +100,11 @@ function replaceWaitingJob<T>(
   };
   /** The pending run stays, but is no longer an extra run of the old schedule. */
   const pendingRun = (plannedAt: number): JobEntry<T> => {
-    const timing = job.timing === undefined ? added.timing : { setAt: job.timing.setAt };
-    return { ...job, data, terms, plannedAt, timing };
+    if (job.timing === undefined) return { ...job, data, terms, plannedAt, timing: added.timing };
+    // The `plannedAt` of a repeating job comes from the clock of the add, which may be ahead.
+    const plannedBy = (repeats(terms) && added.timing) || job.timing;
+    const setAt = Math.max(job.timing.setAt, plannedBy.setAt);
+    return { ...job, data, terms, plannedAt, timing: { setAt } };
   };
   if (!repeats(terms)) {
     const plannedAt = Math.min(job.plannedAt, dueAt);
