@@ -14,6 +14,8 @@ export const SLICE_MS = 2;
 let endMs: number | undefined;
 /** Whether the current slice is known to be over, which saves reading the clock. */
 let isOver = false;
+/** Whether the current slice belongs to a task of inNextSlice(). */
+let isOfTask = false;
 /** How many tasks wait for the next tick, and how many have yet to run in this tick. */
 let waitingCount = 0;
 let dueCount = 0;
@@ -30,6 +32,11 @@ export function isSliceOver(): boolean {
   return isOver;
 }
 
+/** Returns whether the caller has yielded earlier, and now runs in a slice of its own that is not used up. */
+export function hasOwnSlice(): boolean {
+  return isOfTask && !isSliceOver();
+}
+
 /** Calls `task` in the next event-loop tick, in a time slice of its own. */
 export function inNextSlice(task: () => void): void {
   waitingCount++;
@@ -41,6 +48,7 @@ export function inNextSlice(task: () => void): void {
     }
     dueCount--;
     beginSlice(shareMs);
+    isOfTask = true;
     task();
   });
 }
@@ -54,4 +62,5 @@ function beginSlice(lengthMs: number): void {
 
 function endTick(): void {
   endMs = undefined;
+  isOfTask = false;
 }

@@ -12,7 +12,7 @@ import type { ObjectPlayer } from '../base/object-binding.ts';
 import { resultOf } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
-import { Deferred, type DurableResults, isSliceOver, type StreamId } from '../records/log.ts';
+import { Deferred, type DurableResults, hasOwnSlice, type StreamId } from '../records/log.ts';
 import { recordBytes, streamOf, type Update } from '../records/record.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { CallQueue } from './call-queue.ts';
@@ -77,8 +77,9 @@ export class PlainChanges {
       // Another process may have dropped the object.
       if (client.sharedStore !== undefined) this.#context.syncStore();
       if (!fastPath.isOpen) this.#check(change.player);
-      // A caller with a new time slice must not wait for the next tick with callers that have used up theirs.
-      if (this.#nextSlice !== undefined && !isSliceOver()) this.flush();
+      // A loop with its own time slice must not wait for the next tick with a loop that has none left.
+      // Any other caller joins the queued changes, which may be its own and must resolve first.
+      if (this.#nextSlice !== undefined && hasOwnSlice()) this.flush();
       this.mayBePending = true;
       if (!this.#sharesEntry && this.#seemsNoOp(change, generation)) {
         return this.#unsharedPromise(durableResults, this.#sendUnlessNoOp(change, generation));

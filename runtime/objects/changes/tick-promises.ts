@@ -29,11 +29,14 @@ export class TickPromises {
    * so that the error is not delayed, and each successful change waits for the disk separately.
    */
   #reportsEarly = false;
-  /** Delays the results until the callers' next time slice, even if the changes are sent earlier. */
+  /**
+   * Delays the results until the callers' next time slice, even if the changes are sent earlier. It does not
+   * apply to results that wait for the disk, which must resolve in the order in which they become durable.
+   */
   notBefore: Promise<void> | undefined;
-  #resolve = (_after?: Promise<void>): void => {};
+  #end = (_after?: Promise<void>): void => {};
   readonly #ended = new Promise<void>((resolve) => {
-    this.#resolve = resolve;
+    this.#end = resolve;
   });
 
   /**
@@ -67,15 +70,11 @@ export class TickPromises {
   done(outcome: Outcome, index = 0): void {
     if (outcome !== undefined) (this.#outcomes ??= [])[index] = outcome;
     if (--this.#pending !== 0) return;
-    if (this.#durableResults === undefined || this.#reportsEarly) return this.#end();
+    if (this.#durableResults === undefined || this.#reportsEarly) return this.#end(this.notBefore);
     this.#durableResults.onDurable((diskError) => {
       this.#diskError = diskError;
       this.#end();
     });
-  }
-
-  #end(): void {
-    this.#resolve(this.notBefore);
   }
 
   /** Returns the result of the next change. Promise reactions run in order, so a counter identifies it. */

@@ -42,4 +42,5 @@ export { type Procedure, pause, unlessCancelled } from '../../log/procedure.ts';
 export { Queue } from '../../log/queue.ts';
 export { readPosition, unwrittenError } from '../../log/read.ts';
 export { StreamReader } from '../../log/stream-reader.ts';
+export { hasOwnSlice } from '../../log/tick-slices.ts';
 export { isSliceOver, runTimeSliced, TimeSlice, timeSliced } from '../../log/time-slices.ts';
