@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { encodeKey } from '../../runtime/objects/values/object-key.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
 import { codeOf } from '../testing/support/opened-logs.ts';
-import { compareKeys, normalizeKey } from './key-order.ts';
+import { canonicalKey, compareKeys, normalizeKey } from './key-order.ts';
 import { SortedEntries } from './sorted-entries.ts';
 
 const sorted = suite('sorted entries');
@@ -42,7 +42,11 @@ sorted('keys are totally ordered, and are equal exactly if their encodings are e
       const order = Math.sign(compareKeys(a, b));
       assert.is(order + Math.sign(compareKeys(b, a)), 0, 'either way round');
       assert.is(compareKeys(a, normalizeKey(a)), 0);
-      assert.is(order === 0, encodeKey(a) === encodeKey(b), 'equal, and in conflict');
+      assert.is(
+        order === 0,
+        encodeKey(canonicalKey(a)) === encodeKey(canonicalKey(b)),
+        'equal, and in conflict',
+      );
       if (order <= 0 && compareKeys(b, c) <= 0) assert.ok(compareKeys(a, c) <= 0, 'transitive');
     }),
     { numRuns: 3000 },
@@ -128,8 +132,8 @@ sorted('a key shares nothing with the caller', () => {
   const key = normalizeKey([inner, inner, bytes]);
   inner.push(2);
   bytes[0] = 9;
-  assert.equal(key, [[1], [1], Uint8Array.of(1)]);
-  assert.is(encodeKey(key), encodeKey(normalizeKey([[1], [1], Uint8Array.of(1)])));
+  assert.equal(key, [[1], [1], Buffer.of(1)]);
+  assert.is(encodeKey(canonicalKey(key)), encodeKey(normalizeKey([[1], [1], Uint8Array.of(1)])));
   assert.ok(Object.is(normalizeKey(-0), 0));
 });
 
@@ -139,7 +143,9 @@ sorted('sets, finds and deletes keys of every type', () => {
       const entries = new SortedEntries<unknown, number>();
       const plain = new Map<string, unknown>();
       for (const key of some.map(normalizeKey)) {
-        plain.set(encodeKey(key), key);
+        // Of two equal keys, the first one stays.
+        const encoded = encodeKey(canonicalKey(key));
+        if (!plain.has(encoded)) plain.set(encoded, key);
         entries.set(key, 1, 1);
       }
       const inOrder = [...plain.values()].sort(compareKeys);
