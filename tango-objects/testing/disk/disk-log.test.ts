@@ -15,6 +15,7 @@ import { openStore, type StoreFile } from '../../../runtime/journal/store-file.t
 import type { DiskStats } from '../../../runtime/stats/tango-stats.ts';
 import { AttachedWorker } from '../../../runtime/testing/attached-worker.ts';
 import { IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
+import { block } from '../../../shared-memory/testing/block.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { codeOf } from '../support/opened-logs.ts';
@@ -253,6 +254,8 @@ diskLog('resolves calls in call order', async () => {
   for (let i = 0; i < 500; i++) {
     changes.push(map.set(i, i).then(() => ended.push(i)));
     if (i % 7 === 0) await null;
+    // Use up the time slice, so that some changes are sent in a later tick.
+    if (i % 37 === 0) block(2);
     // Let the disk catch up at varying moments.
     if (i % 50 === 0) await changes[i >> 1];
   }
