@@ -57,6 +57,8 @@ command.before(async () => {
     await users.set('ann', 'a user');
     await Promise.all(Array.from({ length: 998 }, (_, i) => orders.set(i, `order ${i};`)));
     await tango.checkpoint();
+    // Otherwise the next change may share a batch with the checkpoint.
+    await tango.flush();
     await orders.set(998, 'a later order');
     await orders.set(999, 'the last order');
   }
@@ -73,6 +75,22 @@ command('export gives all data if only a checkpoint is damaged', async () => {
   assert.equal([code, keysIn(out), out.includes('"end":true')], [0, 1001, true], err);
   assert.match(err, 'warning: the objects are complete, but the store cannot be opened');
   assert.match(err, REMEDY);
+});
+
+command('export gives the changes that share a batch with a flipped bit in a state', async () => {
+  // A backup packs all entries into one batch.
+  const backup = join(folder, 'backup');
+  assert.is((await run('backup', storeWith({ bytes: file }), backup)).code, 0);
+  const packed = fs.readFileSync(join(backup, 'log'));
+  const at = packed.lastIndexOf('order 500;');
+  const { code, out, err } = await run('export', storeWith(flipped(packed, at)));
+  assert.equal([code, keysIn(out), out.includes('"order 500;"')], [0, 1001, true], err);
+  assert.match(err, `damaged bytes: ${at}\n`);
+  // Nothing confirms the other entries of the batch after any other damage.
+  for (const damaged of [garbled(packed, at), flipped(packed, packed.indexOf('a later order'))]) {
+    const failed = await run('export', storeWith(damaged));
+    assert.equal([failed.code, failed.out], [1, '']);
+  }
 });
 
 inLongRun(command)(

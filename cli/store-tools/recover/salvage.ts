@@ -16,6 +16,7 @@ import { encodeShape, ID_END, SHAPE_BYTES } from '../../../runtime/journal/store
 import type { TolerantFile } from '../../../runtime/journal/tolerant-file.ts';
 import { CHECKPOINTS_ID, DIRECTORY_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
+import { isolateDamagedStates } from './damaged-states.ts';
 import { findBatches, type LocatedBatch } from './find-batches.ts';
 import { findCheckpoints } from './found-checkpoints.ts';
 import { findShape } from './lost-header.ts';
@@ -66,12 +67,15 @@ export function salvage(
   } = findShape(source, options.correctsBits);
   const durable = headerLost ? 0 : new HeaderMarks(source, layout.id).load().get(Mark.DURABLE);
   const chain = findBatches(source, layout, options.correctsBits);
-  const log = new SurvivingLog(source, layout, chain);
+  const log = options.correctsBits
+    ? new SurvivingLog(source, layout, chain)
+    : isolateDamagedStates(source, layout, chain);
   const { window = 0, threads = 0 } = chain.at(-1)?.header ?? {};
   const lostEnd = lostEndOf(source, layout, chain, durable);
   const endLost = lostEnd !== undefined;
   const next = log.end + window + (endLost ? SKIPPED_POSITIONS : 0);
-  const lost = clipped(log.lost, log.trimMark, log.end);
+  const lostParts = [...log.damagedParts.keys()].map(single);
+  const lost = clipped(merged([...log.lost, ...lostParts]), log.trimMark, log.end);
   const { copiesHistory } = options;
   const isCopy = copiesHistory && lost.length === 0 && !endLost && !lacksCheckpoint(log);
   const rebuilt = isCopy ? undefined : rebuild(log, { next, endLost, copiesHistory });
@@ -98,6 +102,7 @@ export function salvage(
     damagedBytes: merged([
       ...firstBlock,
       ...gaps.flatMap(({ bytes }) => bytes),
+      ...[...log.damagedParts.values()].map(single),
       ...(lostEnd ?? []),
     ]),
     unreadableBytes: merged(source.unreadableBlocks()),

@@ -43,6 +43,8 @@ export class SurvivingLog {
   readonly lost: readonly Range[];
   /** The entries that were found in the gaps, by position. */
   readonly unverified = new Map<number, StoredEntry>();
+  /** The file offsets of the damage in the parts that damaged-states.ts has isolated, by position. */
+  readonly damagedParts: ReadonlyMap<number, number>;
   readonly trimMark: number;
   /** The position after the last batch with a valid header. */
   readonly end: number;
@@ -50,7 +52,13 @@ export class SurvivingLog {
   #cached: { readonly batch: LocatedBatch; readonly entries: StoredEntry[] } | undefined;
 
   /** @param chain The result of findBatches(). */
-  constructor(file: TolerantFile, shape: FileShape, chain: readonly LocatedBatch[]) {
+  constructor(
+    file: TolerantFile,
+    shape: FileShape,
+    chain: readonly LocatedBatch[],
+    damagedParts = new Map<number, number>(),
+  ) {
+    this.damagedParts = damagedParts;
     this.#file = file;
     this.shape = shape;
     this.batches = chain.filter(({ isIntact }) => isIntact);
@@ -121,6 +129,7 @@ export class SurvivingLog {
 
   /** Returns the bytes of the PART record at `position`, or undefined if they are lost. */
   partAt(position: number, mayBeUnverified = false): Uint8Array | undefined {
+    if (this.damagedParts.has(position)) return undefined;
     const unverified = mayBeUnverified ? this.unverified.get(position) : undefined;
     const record = (this.entryAt(position) ?? unverified)?.records[0];
     return record?.kind === RecordKind.PART ? record.bytes : undefined;
