@@ -78,10 +78,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
       isCurrentFile,
       now: () => client.context.now(),
     });
-    this.#follower = new StoreFollower(client, cursor, () => {
-      // Reads continue after a failed sync, although the trims that they apply may be lost.
-      if (!memory.storeProgress?.hasSyncFailed()) this.writer.health.sync();
-    });
+    this.#follower = new StoreFollower(client, cursor, () => this.#syncTrim());
     this.#turns = new WriteTurns(client, access, this);
     this.#watcher = new StoreWatcher(access, memory.views, () => this.trySync());
     this.#queue = new AppendQueue(client, this.#turns, (entry) => this.#append(entry, undefined));
@@ -298,6 +295,16 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
       return false;
     if (!sequencer.isTail(this.cursor.mark)) this.trySync();
     return !this.writer.isSynced || sequencer.durableMark() < this.cursor.mark;
+  }
+
+  /** Records a failed sync without throwing: other processes apply the trim, so this process must too. */
+  #syncTrim(): void {
+    try {
+      if (!this.#client.memory.storeProgress?.hasSyncFailed()) this.writer.health.sync();
+    } catch (error) {
+      if (!isFailedSync(error)) throw error;
+      this.failure(error, 'the trim may be lost');
+    }
   }
 
   #mayHaveLostSessions(): boolean {

@@ -132,6 +132,12 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     seenBy: [REGRESSIONS, /marks only durable batches/],
   },
   {
+    what: 'a process skips a trim whose sync has failed',
+    file: 'runtime/processes/store-gateway',
+    edits: [['if (!isFailedSync(error))', 'if (true)']],
+    seenBy: [REGRESSIONS, /a trim whose sync fails in the trimming process/],
+  },
+  {
     what: 'a failed sync is not recorded for the other processes',
     file: 'runtime/processes/store-health',
     edits: [['writeMark(file, Mark.FAILED_SYNCS,', 'void (file, Mark.FAILED_SYNCS,']],

@@ -70,6 +70,28 @@ regressions("a new thread's sync does not hide a sync that has failed in another
   assert.is(other.memory.sequencer.rejectReason(), DISK_FAILED);
 });
 
+for (const failing of ['the trimming process', 'a reading process']) {
+  regressions(`every process applies a trim whose sync fails in ${failing}`, () => {
+    const setup = newSetup(4096);
+    const [trimming, reading] = [opened(setup).threads[1], opened(setup).threads[1]];
+    const position = trimming.gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+    const failsInTrim = failing === 'the trimming process';
+    let outcome = 'pending';
+    setup.machine.faults.failedSync = failsInTrim ? 1 : 0;
+    trimming.client.run(trimming.gateway.trimOne(position), {
+      done: () => (outcome = 'done'),
+      failed: (error) => (outcome = `${error}`),
+    });
+    assert.match(outcome, failsInTrim ? 'the trim may be lost' : 'done');
+    setup.machine.faults.failedSync = 1;
+    for (const { client, gateway } of [trimming, reading]) {
+      assert.ok(gateway.trySync());
+      assert.is(contentAt(client, position)[0], TRIMMED);
+    }
+    assert.is(reading.client.memory.sequencer.rejectReason(), DISK_FAILED);
+  });
+}
+
 for (const finder of ['has read it', 'has not read it']) {
   regressions(`no process joins over a damaged batch if the keeper ${finder}`, () => {
     const setup = newSetup(4096);

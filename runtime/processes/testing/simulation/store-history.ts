@@ -24,6 +24,9 @@ export class StoreHistory {
   lost = 0;
   /** The positions that are known to be trimmed individually, each with its rank in that order. */
   readonly #singleTrims = new Map<Position, number>();
+  #singleTrimCount = 0;
+  /** The individual trims that have not returned, and that only processes with a failed sync have read. */
+  readonly #unsyncedTrims = new Set<Position>();
   readonly #contents = new Map<Position, string>();
   /** The entries that were not known to be durable when the power failed, and have not been read since. */
   readonly #uncertain = new Map<Position, string>();
@@ -33,7 +36,7 @@ export class StoreHistory {
   #recoveredEnd = 0;
 
   returned(): Returned {
-    return { end: this.end, trimMark: this.trims.returned, singleTrims: this.#singleTrims.size };
+    return { end: this.end, trimMark: this.trims.returned, singleTrims: this.#singleTrimCount };
   }
 
   /** Returns the text of a new entry. */
@@ -53,8 +56,11 @@ export class StoreHistory {
     this.#appends.set(text, -1);
   }
 
-  trimmedOne(position: Position): void {
-    if (!this.#singleTrims.has(position)) this.#singleTrims.set(position, this.#singleTrims.size);
+  trimmedOne(position: Position, mayBeLost = false): void {
+    if (!mayBeLost) this.#unsyncedTrims.delete(position);
+    if (this.#singleTrims.has(position)) return;
+    this.#singleTrims.set(position, this.#singleTrimCount++);
+    if (mayBeLost) this.#unsyncedTrims.add(position);
   }
 
   checkTail(tail: Position, before: Returned): void {
@@ -62,8 +68,17 @@ export class StoreHistory {
     assert(tail >= before.end, `a read sees every append that returned before it: ${details}`);
   }
 
-  /** @param trimMark The trim mark of the reader's process AFTER the read. */
-  checkRead(position: Position, found: string, trimMark: Position, before: Returned): void {
+  /**
+   * @param trimMark The trim mark of the reader's process AFTER the read.
+   * @param hasSyncFailed Whether a sync has failed in that process, which then cannot make a trim durable.
+   */
+  checkRead(
+    position: Position,
+    found: string,
+    trimMark: Position,
+    before: Returned,
+    hasSyncFailed = false,
+  ): void {
     const { automatic, forced } = this.trims;
     assert(trimMark <= Math.max(automatic, forced), 'only a trim raises the trim mark');
     if (found !== TRIMMED) {
@@ -77,11 +92,13 @@ export class StoreHistory {
     } else if (position >= trimMark) {
       const isBegun = this.singleTrimsBegun.has(position);
       assert(isBegun, `only a trim removes an entry: position=${position}`);
-      this.trimmedOne(position);
+      this.trimmedOne(position, hasSyncFailed);
     }
   }
 
   powerFailed(): void {
+    for (const position of this.#unsyncedTrims) this.#singleTrims.delete(position);
+    this.#unsyncedTrims.clear();
     for (const [position, text] of this.#contents) {
       if (position < this.durable) continue;
       this.#contents.delete(position);

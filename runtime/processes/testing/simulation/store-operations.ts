@@ -214,7 +214,8 @@ export class StoreOperations {
   #read(position: Position, before: Returned): string {
     const { client, hold = Number.POSITIVE_INFINITY } = this.#own;
     const [text, writer] = contentAt(client, position);
-    this.#history.checkRead(position, text, this.#trimMark, before);
+    const hasSyncFailed = client.memory.storeProgress?.hasSyncFailed();
+    this.#history.checkRead(position, text, this.#trimMark, before, hasSyncFailed);
     const isHeld = this.#trimMark <= Math.max(hold, this.#history.trims.forced);
     assert(isHeld || this.#process.wasFrozen, `a held position stays readable: hold=${hold}`);
     for (const { record, wasFrozen } of this.#setup.processes) {
