@@ -14,7 +14,7 @@ import { LONG_BYTES, loadLong, raiseLong, storeLong, WORD_BYTES } from './words.
 const [CURSOR, DURABLE_BATCH, TRIM_MARK, RETAINED_FROM, DIRECTORY_END, DISK_FREE_TOTAL] = [
   0, 8, 9, 10, 11, 12,
 ];
-const [FAILED_SYNCS, HAS_SYNC_FAILED] = [13, 14];
+const [FAILED_SYNCS, HAS_SYNC_FAILED, UNRECORDED_PROCESS] = [13, 14, 15];
 const LONGS = 16;
 
 export function allocateStoreProgress(): SharedArrayBuffer {
@@ -67,6 +67,16 @@ export class StoreProgress {
 
   setSyncFailed(): void {
     storeLong(this.#longs, HAS_SYNC_FAILED, 1);
+  }
+
+  /** Returns this process's number while the disk has been too full for its joining batch, and otherwise 0. */
+  unrecordedProcess(): number {
+    return loadLong(this.#longs, UNRECORDED_PROCESS);
+  }
+
+  /** Needs the store's write lock. */
+  setUnrecordedProcess(process: number): void {
+    storeLong(this.#longs, UNRECORDED_PROCESS, process);
   }
 
   /**

@@ -5,9 +5,10 @@ import { LogMemory } from '../../actors/log-memory.ts';
 import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { retryWhileBusy } from '../../runtime/journal/busy-files.ts';
-import { lockDirectory } from '../../runtime/journal/directory-lock.ts';
+import { lockDirectory, noSpaceError } from '../../runtime/journal/directory-lock.ts';
 import { DiskFolder, makeFolder } from '../../runtime/journal/disk-folder.ts';
-import { hasStore } from '../../runtime/journal/store-directory.ts';
+import { isFull } from '../../runtime/journal/journal-folder.ts';
+import { directoryError, hasStore } from '../../runtime/journal/store-directory.ts';
 import { STORE_NAME } from '../../runtime/journal/store-file.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
@@ -79,8 +80,12 @@ export async function importStore(
       removeUnfinished();
       const imported = await fillStore(unfinished, source, options);
       const folder = new DiskFolder(path);
-      folder.rename(join(UNFINISHED, STORE_NAME), STORE_NAME);
-      folder.sync();
+      try {
+        folder.rename(join(UNFINISHED, STORE_NAME), STORE_NAME);
+        folder.sync();
+      } catch (error) {
+        throw directoryError(path, error);
+      }
       return imported;
     } finally {
       removeUnfinished();
@@ -103,6 +108,7 @@ function makeDirectory(path: string): string | undefined {
   try {
     return makeFolder(path);
   } catch (cause) {
+    if (isFull(cause as Error)) throw noSpaceError(path, cause);
     const text = `the directory cannot be created: directory=${path}: ${(cause as Error).message}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
   }

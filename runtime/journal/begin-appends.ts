@@ -36,6 +36,13 @@ export function beginAppends(
   memory.sequencer.raiseGrantLimit(memory.sequencer.tail() + first);
 }
 
+/** Overwrites one byte with itself. On a disk that rejects overwrites, this is the cheapest way to fail. */
+export function checkOverwrites(file: JournalFile): void {
+  const byte = new Uint8Array(1);
+  file.read(byte, 0);
+  file.write(byte, 0);
+}
+
 /**
  * Writes the opening batch, which records the previous run's grant window as junk and opens a new window of
  * `first` positions. It must be durable BEFORE any new position is granted (protocol.md#durable).

@@ -5,7 +5,8 @@
  *     lock   locked first. It protects a directory that has no store yet, makes processes open the store one
  *            at a time, and its contents identify the holder
  *
- * Processes that share a store hold `lock` only while they open or migrate the store.
+ * Processes that share a store hold `lock` only while they open or migrate the store. If the disk is too
+ * full for that file, an existing store is locked without it.
  *
  * Earlier versions of tangolog lock the directory by creating a folder named `lock`. The file of that name
  * prevents them from doing so. If such a version holds the folder, locking fails (folder-lock.ts).
@@ -15,7 +16,6 @@ import { ftruncateSync, lstatSync, realpathSync, statSync, writeSync } from 'nod
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
-import { assert } from '../../shared-memory/assert.ts';
 import {
   busyError,
   type DirectoryUse,
@@ -40,16 +40,24 @@ const NAME_READS_MAX = 500;
 /**
  * Locks a directory. The lock does not keep the process alive, and is released when its thread exits.
  *
- * Rejects with ERR_LOCKED, naming the holder, or with ERR_UNSUPPORTED if file locks are unavailable. It does
- * not wait for the holder to release the lock. If the holder is an earlier version and does not respond, it
- * waits for up to `quietMs`, after which that holder counts as dead.
+ * Rejects with ERR_LOCKED, naming the holder, with ERR_DISK_FULL, or with ERR_UNSUPPORTED if file locks are
+ * unavailable. It does not wait for the holder to release the lock. If the holder is an earlier version and
+ * does not respond, it waits for up to `quietMs`, after which that holder counts as dead.
  */
 export function lockDirectory(
   directory: string,
   use: DirectoryUse = 'open',
   quietMs = QUIET_MS,
 ): Promise<DirectoryLock> {
-  return withRetries(directory, () => acquire(realpathSync(directory), use, quietMs));
+  return withRetries(directory, async () => {
+    const path = realpathSync(directory);
+    try {
+      return await acquire(path, use, quietMs);
+    } catch (error) {
+      if (!isFull(error as Error)) throw error;
+      return acquireWithoutFile(path, use, error);
+    }
+  });
 }
 
 /**
@@ -72,6 +80,7 @@ async function withRetries<T>(directory: string, attempt: () => Promise<T>): Pro
       return await attempt();
     } catch (cause) {
       if (cause instanceof TangoError) throw cause;
+      if (isFull(cause as Error)) throw noSpaceError(directory, cause);
       if (tries < TRIES_MAX) continue;
       const rule = 'has to exist, and this process has to be able to write there';
       const text = `the directory of a log ${rule}: directory=${directory}`;
@@ -81,6 +90,11 @@ async function withRetries<T>(directory: string, attempt: () => Promise<T>): Pro
   }
 }
 
+export function noSpaceError(directory: string, cause: unknown): TangoError {
+  const text = `the disk has no space for a store: directory=${directory}`;
+  return new TangoError('ERR_DISK_FULL', text, { cause });
+}
+
 export class DirectoryLock {
   /** The real path of the directory. Symbolic links are resolved because they may change later. */
   readonly directory: string;
@@ -88,7 +102,7 @@ export class DirectoryLock {
   store: StoreLock | undefined;
   #lockFile: FileHandle | undefined;
 
-  constructor(directory: string, file: FileHandle) {
+  constructor(directory: string, file?: FileHandle) {
     this.directory = directory;
     this.#lockFile = file;
   }
@@ -121,9 +135,7 @@ export class DirectoryLock {
 
   /** Changes the use that the lock file reports to other processes. */
   setUse(use: DirectoryUse): void {
-    assert(this.#lockFile !== undefined, 'the directory is locked');
-    ftruncateSync(this.#lockFile.fd);
-    writeHolder(this.#lockFile, use);
+    if (this.#lockFile !== undefined) writeHolder(this.#lockFile, use);
   }
 
   /** Releases the lock. Other processes can take it once the promise resolves. Never rejects. */
@@ -201,6 +213,25 @@ async function acquire(
   }
 }
 
+/** Locks only the store's file. Throws `diskFull` if there is no store. */
+async function acquireWithoutFile(
+  directory: string,
+  use: DirectoryUse,
+  diskFull: unknown,
+): Promise<DirectoryLock> {
+  const lock = new DirectoryLock(directory);
+  lock.store = await StoreLock.take(directory, STORE_NAME, use);
+  if (lock.store === undefined) throw diskFull;
+  try {
+    // Do this at once, so that other processes wait for this one instead of rejecting with ERR_LOCKED.
+    if (use === 'join' && lock.store.isFirst) await lock.store.forbidJoining();
+    return lock;
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
+}
+
 /** On Windows, a deleted file keeps its name while it is open, and every call on that name fails. */
 function isLingering(path: string): boolean {
   if (process.platform !== 'win32') return false;
@@ -215,6 +246,7 @@ function isLingering(path: string): boolean {
 /** Identifies the holder in the lock file. This only improves error messages, so a full disk is ignored. */
 function writeHolder(file: FileHandle, use: DirectoryUse): void {
   try {
+    ftruncateSync(file.fd);
     writeSync(file.fd, JSON.stringify(thisThread(use)), 0);
   } catch (error) {
     if (!isFull(error as Error)) throw error;

@@ -18,7 +18,7 @@ import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition } from '../log/chain.ts';
 import { Deferred } from '../log/deferred.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { beginAppends } from './begin-appends.ts';
+import { beginAppends, checkOverwrites } from './begin-appends.ts';
 import type { FileCheck } from './disk-folder.ts';
 import { isFailedSync, isFull, type JournalFolder } from './journal-folder.ts';
 import { JournalReader } from './journal-reader.ts';
@@ -326,10 +326,8 @@ export class Journal implements Actor {
   /** Makes the writes for which open() found the disk too full. */
   #beginAppends(): void {
     const store = this.#currentStore();
-    // Overwrite one byte with itself FIRST, so that a retry on a full disk fails before it reads the file.
-    const byte = new Uint8Array(1);
-    store.file.read(byte, 0);
-    store.file.write(byte, 0);
+    // Check FIRST, so that a retry on a full disk fails before it reads the file.
+    checkOverwrites(store.file);
     const contents = new JournalReader(store.file, STORE_NAME, store.shape).scan();
     beginAppends(store, contents, this.#client.memory);
   }

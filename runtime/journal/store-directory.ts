@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import type { DirectoryUse } from './directory-holder.ts';
-import { type DirectoryLock, lockDirectory } from './directory-lock.ts';
+import { type DirectoryLock, lockDirectory, noSpaceError } from './directory-lock.ts';
 import { DiskFolder, makeFolder } from './disk-folder.ts';
 import { isFull } from './journal-folder.ts';
 import { loadLocks } from './lock-addon.ts';
@@ -31,18 +31,14 @@ export async function acquireDirectory(
     const lock = await lockDirectory(path, use);
     return { path: lock.directory, lock, folder: new DiskFolder(lock.directory) };
   } catch (error) {
-    const { cause } = error as Error;
-    throw directoryError(path, isFull((cause ?? {}) as NodeJS.ErrnoException) ? cause : error);
+    throw directoryError(path, error);
   }
 }
 
 export function directoryError(path: string, cause: unknown): TangoError {
   if (cause instanceof TangoError) return cause;
   const { code, message } = cause as NodeJS.ErrnoException;
-  if (isFull(cause as NodeJS.ErrnoException)) {
-    const text = `the disk has no space for a store: directory=${path}`;
-    return new TangoError('ERR_DISK_FULL', text, { cause });
-  }
+  if (isFull(cause as NodeJS.ErrnoException)) return noSpaceError(path, cause);
   if (code === 'EIO') {
     const text = `the disk has failed: directory=${path}: ${message}`;
     return new TangoError('ERR_DISK_FAILED', text, { cause });

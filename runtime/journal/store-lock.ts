@@ -6,6 +6,8 @@
  *                         otherwise shared, by every thread
  *   the write lock        the next byte. On macOS it is a lock on the store's directory, which cannot be
  *                         deleted without the store
+ *   the writers' byte     the byte after that. Every process that has written its joining batch has a shared
+ *                         lock on it (processes/store-member.ts). macOS has no such lock
  *   the roster            process-roster.ts
  */
 import { statSync } from 'node:fs';
@@ -24,12 +26,13 @@ import {
 } from './directory-holder.ts';
 import { type FileIdentity, isSameFile } from './disk-folder.ts';
 import { pidsOf, readProcesses, rosterOn } from './process-files.ts';
-import { NO_JOINING, type ProcessRoster } from './process-roster.ts';
+import { NO_JOINING, PROCESS_MAX, type ProcessRoster } from './process-roster.ts';
 import {
   type ByteRange,
   downgrade,
   FILE_BYTE,
   hasByteRanges,
+  isRangeLocked,
   openIfExists,
   tryLock,
   tryLockRange,
@@ -46,6 +49,7 @@ import {
 const ATTEMPTS_MAX = 1000;
 /** The same, while the file is locked exclusively. A killed process releases its locks one by one. */
 const EXCLUSIVE_ATTEMPTS_MAX = 20;
+const WRITERS_BYTE: ByteRange = [FILE_BYTE + 2, 1];
 
 /** One thread's access to the write lock of a shared store. */
 export interface WriteLock {
@@ -53,6 +57,11 @@ export interface WriteLock {
   /** Takes the write lock, or returns false if another thread of any process has it. */
   tryLock(): boolean;
   unlock(): void;
+  /** Counts this process as a writer until close(). Needs the write lock. */
+  addWriter(): void;
+  /** Returns false only if no live thread has called addWriter(). Needs the write lock. */
+  mayHaveWriters(): boolean;
+  /** Call it BEFORE unlocking the store's file. */
   close(): Promise<void>;
 }
 
@@ -65,6 +74,7 @@ export class StoreLock {
   /** Whether no other process had the store open. */
   isFirst = false;
   readonly #directory: string;
+  #forbidsJoining = false;
 
   private constructor(directory: string, file: FileHandle, identity: FileIdentity) {
     this.#directory = directory;
@@ -96,11 +106,14 @@ export class StoreLock {
 
   /** Prevents other processes from joining, until allowJoining() or release(). */
   async forbidJoining(): Promise<void> {
+    if (this.#forbidsJoining) return;
     if (this.isFirst) this.roster.reset();
     await this.enter(NO_JOINING);
+    this.#forbidsJoining = true;
   }
 
   allowJoining(): void {
+    this.#forbidsJoining = false;
     this.roster.leave(NO_JOINING);
   }
 
@@ -134,11 +147,18 @@ export class StoreLock {
         // Earlier versions lock the file in shared mode, but are not in the roster.
         if (attempts >= ATTEMPTS_MAX) throw earlierVersionError(this.#directory);
       } else if (++exclusiveAttempts === EXCLUSIVE_ATTEMPTS_MAX) {
-        throw lockedError({}, this.#directory);
+        const mayWait = use === 'join' && this.#isBeingOpened();
+        throw (mayWait ? busyError : lockedError)({}, this.#directory);
       }
       await sleepOneMs();
     }
     this.isFirst = true;
+  }
+
+  /** Returns true if the exclusive lock belongs to a first process that will share the store. */
+  #isBeingOpened(): boolean {
+    // An earlier version locks all bytes, including those of a number that no process has.
+    return this.roster.isAlive(NO_JOINING) && !this.roster.isAlive(PROCESS_MAX + 1);
   }
 
   /** Returns false if the roster is empty. Throws ERR_LOCKED if the caller must not join its processes. */
@@ -162,11 +182,17 @@ export async function openWriteLock(
   log: FileHandle,
   { directory, directoryId }: { readonly directory: string; readonly directoryId: number },
 ): Promise<WriteLock> {
-  if (hasByteRanges(log.fd)) return writeLockOn(log.fd, [FILE_BYTE + 1, 1], async () => {});
+  if (hasByteRanges(log.fd))
+    return { ...writeLockOn(log.fd, [FILE_BYTE + 1, 1]), ...writersOn(log.fd) };
   const folder = await open(directory, 'r');
   try {
     if (idOf(await folder.stat({ bigint: true })) !== directoryId) throw replacedError(directory);
-    return writeLockOn(folder.fd, wholeFile(folder.fd), () => folder.close());
+    return {
+      ...writeLockOn(folder.fd, wholeFile(folder.fd)),
+      addWriter: () => {},
+      mayHaveWriters: () => true,
+      close: () => folder.close(),
+    };
   } catch (error) {
     await folder.close();
     throw error;
@@ -191,12 +217,25 @@ export function sleepOneMs(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 1));
 }
 
-function writeLockOn(descriptor: number, range: ByteRange, close: WriteLock['close']): WriteLock {
+function writeLockOn(descriptor: number, range: ByteRange) {
   return {
     descriptor,
     tryLock: () => tryLockRange(descriptor, range),
     unlock: () => unlockRange(descriptor, range),
-    close,
+  };
+}
+
+function writersOn(descriptor: number) {
+  let isWriter = false;
+  return {
+    addWriter: (): void => {
+      isWriter ||= tryLockRange(descriptor, WRITERS_BYTE, false);
+    },
+    mayHaveWriters: () => isWriter || isRangeLocked(descriptor, WRITERS_BYTE, true),
+    close: async (): Promise<void> => {
+      if (isWriter) unlockRange(descriptor, WRITERS_BYTE);
+      isWriter = false;
+    },
   };
 }
 

@@ -87,8 +87,11 @@ export class ProcessWatch {
   readonly #others = new Map<number, OtherProcess>();
   /** The store's file, which the first round opens. */
   #log: { readonly descriptor: number; readonly roster: ProcessRoster } | undefined;
-  /** The newest process when the roster was last listed. Only a process that joins adds to the roster. */
-  #listedFor = -1;
+  /**
+   * The newest process and the trim mark when the roster was last listed. A process that has entered since
+   * then has written nothing, and retains nothing below that mark.
+   */
+  #listedFor = { newest: -1, trimMark: -1 };
   #file: ProcessFile | undefined;
   #own: ProcessRecord | undefined;
   #nextSurveyMs = 0;
@@ -114,12 +117,12 @@ export class ProcessWatch {
     const trimMark = this.#client.memory.sequencer.trimMark();
     const newest = this.#table.newest();
     const own = this.#publishOwn(trimMark, descriptor, roster);
-    if (newest !== this.#listedFor) {
+    if (newest !== this.#listedFor.newest || trimMark !== this.#listedFor.trimMark) {
       for (const number of roster.list()) {
         if (number === own.process || this.#others.has(number)) continue;
         this.#others.set(number, new OtherProcess(this.#location, number, roster));
       }
-      this.#listedFor = newest;
+      this.#listedFor = { newest, trimMark };
     }
     const alive = new Map<number, LivenessReport | undefined>([[own.process, own.threads]]);
     let retainedFrom = trimMark;

@@ -6,6 +6,8 @@
  *   a later process     finds the end of the store without stopping the others, and changes no size
  *   both                enter the roster with a new process number, and write a batch that records it
  *
+ * On a full disk, the process opens without these writes (store-member.ts).
+ *
  * The last process to close the store records that no further position has been granted. Without that
  * batch, the next process assumes a power loss, and turns the grant window into junk.
  */
@@ -18,6 +20,7 @@ import { monotonicMs, performance, setTimeout } from '../../shared-memory/real-t
 import type { FoundBatch } from '../journal/batch.ts';
 import { busyError } from '../journal/directory-holder.ts';
 import { DiskStore, type Recovered } from '../journal/disk-store.ts';
+import { isFailedSync, isFull } from '../journal/journal-folder.ts';
 import { FROZEN_MS, ProcessFile, readProcesses } from '../journal/process-files.ts';
 import { NO_JOINING } from '../journal/process-roster.ts';
 import { directoryError, type StoreDirectory } from '../journal/store-directory.ts';
@@ -25,6 +28,7 @@ import type { StoreFile } from '../journal/store-file.ts';
 import { openWriteLock, type StoreLock, type WriteLock } from '../journal/store-lock.ts';
 import { waitForDirectory } from '../journal/wait-for-directory.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
+import { isDiskFullError } from '../log/disk-error.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { ProcessWatch, recordOf } from './process-watch.ts';
 import type { SharedStoreLocation } from './store-access.ts';
@@ -163,7 +167,14 @@ export class SharedStore {
 
   /** Makes the first process's first writes to the store. */
   async #commit(memory: LogMemory): Promise<void> {
-    this.#disk.commit(memory);
+    const writeLock = await this.#openWriteLock();
+    try {
+      this.#disk.commit(memory);
+    } catch (error) {
+      const isWriteRejected = isDiskFullError(error) && !isFailedSync((error as Error).cause);
+      // Continue only if the next process that writes will know that it has to recover the store.
+      if (!isWriteRejected || this.#disk.isTemporary || writeLock.mayHaveWriters()) throw error;
+    }
     await this.#join(memory, () => this.#registered().process);
   }
 
@@ -201,17 +212,31 @@ export class SharedStore {
   ): SharedStoreLocation {
     const { path: directory } = this.#directory;
     const { file: log, identity, roster, directoryId } = this.#lock;
-    const alive = new Set(roster.list());
-    const process = nextProcessNumber(last.threads, alive);
-    const location = { directory, directoryId, file: identity, process, openedAt: Date.now() };
-    ProcessFile.reuse(directory, process, alive);
-    const file = ProcessFile.claim(location, process, fstatSync(log.fd));
-    try {
-      file.write(recordOf(location, sessionTimeoutMs, last.trimMark));
-    } finally {
-      file.close();
+    for (const taken = new Set(roster.list()); ; ) {
+      const process = nextProcessNumber(last.threads, taken);
+      const location = { directory, directoryId, file: identity, process, openedAt: Date.now() };
+      let file: ProcessFile | undefined;
+      try {
+        ProcessFile.reuse(directory, process, taken);
+        file = ProcessFile.claim(location, process, fstatSync(log.fd));
+        file.write(recordOf(location, sessionTimeoutMs, last.trimMark));
+        return location;
+      } catch (error) {
+        if (!isFull(error as Error)) throw error;
+        // A heartbeat writes the record later. Until then, a dead process's record must not stand for it.
+        file ??= ProcessFile.open(location, process);
+        if (file?.read() === undefined) return location;
+        taken.add(process);
+      } finally {
+        file?.close();
+      }
     }
-    return location;
+  }
+
+  async #openWriteLock(): Promise<WriteLock> {
+    const { file, directoryId } = this.#lock;
+    this.#writeLock ??= await openWriteLock(file, { directory: this.#directory.path, directoryId });
+    return this.#writeLock;
   }
 
   /** Waits for the write lock, and joins the store. See StoreMember.tryJoin(). */
@@ -220,9 +245,8 @@ export class SharedStore {
     numberOf: (last: FoundBatch) => number | undefined,
   ): Promise<StoreMember> {
     const { path: directory } = this.#directory;
-    const { file, identity, roster, directoryId } = this.#lock;
-    const writeLock = await openWriteLock(file, { directory, directoryId });
-    this.#writeLock = writeLock;
+    const { identity, roster } = this.#lock;
+    const writeLock = await this.#openWriteLock();
     const member = new StoreMember({ store: this.#store, memory, writeLock, now: monotonicMs });
     this.#member = member;
     const tryJoin = (): boolean => member.tryJoin(() => numberOf(member.cursor.last));

@@ -31,14 +31,11 @@ export interface SharedStoreLocation extends StoreLocation {
   readonly directoryId: number;
 }
 
-export interface StoreAccess {
+export interface StoreAccess extends Omit<WriteLock, 'descriptor' | 'close'> {
   readonly store: StoreFile;
   readonly isCurrentFile: FileCheck;
   /** The descriptors that close() closes. See descriptor-table.ts. */
   readonly descriptors?: readonly number[];
-  /** Takes the write lock, or returns false if another thread of any process has it. */
-  tryLock(): boolean;
-  unlock(): void;
   /** Blocks the thread for about `ms`, without using a core. */
   nap(ms: number): void;
   /**
@@ -92,6 +89,8 @@ export async function openStoreAccess(
       descriptors: [...new Set([...handles.map(({ fd }) => fd), writeLock.descriptor])],
       tryLock: writeLock.tryLock,
       unlock: writeLock.unlock,
+      addWriter: writeLock.addWriter,
+      mayHaveWriters: writeLock.mayHaveWriters,
       nap,
       growTo: (bytes) => {
         for (let missing = 1; appender && missing > 0; ) {

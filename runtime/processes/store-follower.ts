@@ -71,16 +71,19 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
   tryFollow(): boolean {
     const cursor = this.#cursor;
     const { sequencer } = this.#client.memory;
-    let tail = 0;
+    let [tail, isUnrecorded] = [0, false];
     if (cursor.last.number === 0 || !sequencer.isTail(cursor.mark)) {
+      isUnrecorded = this.#progress.unrecordedProcess() !== 0;
       tail = sequencer.tail();
       if (cursor.last.number === 0 || tail - cursor.mark >= JUMP_POSITIONS_MIN)
         cursor.tryJump(this.#progress.cursor(), tail);
     }
     const { number } = cursor.last;
     const isAtEnd = cursor.advance(this);
-    // Every position below the tail was in the file BEFORE the cursor began to read.
-    if (isAtEnd && cursor.mark < tail) throw new StoreReplaced();
+    // Every position below the tail was in the file BEFORE the cursor began to read, except for the junk
+    // that a full disk has prevented the first process from writing.
+    const lacksOnlyJunk = isUnrecorded && cursor.mark + cursor.last.window === tail;
+    if (isAtEnd && cursor.mark < tail && !lacksOnlyJunk) throw new StoreReplaced();
     if (cursor.last.number !== number) this.publish();
     return isAtEnd;
   }
@@ -242,7 +245,7 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
     this.place(position, entry, this.#headers);
   }
 
-  /** Skips positions without an entry, such as junk. Only a process with exclusive access records them. */
+  /** Skips positions without an entry, such as junk. Only recovery records them. */
   absent(position: Position, count: number): void {
     const { sequencer } = this.#client.memory;
     if (position + count <= sequencer.tail()) return;

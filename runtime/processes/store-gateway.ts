@@ -37,6 +37,7 @@ import type { Procedure } from '../log/procedure.ts';
 import { AppendQueue } from './append-queue.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreFollower } from './store-follower.ts';
+import { StoreMember } from './store-member.ts';
 import { StoreWatcher } from './store-watcher.ts';
 import { StoreWriter } from './store-writer.ts';
 import { WriteTurns } from './write-turns.ts';
@@ -88,6 +89,23 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
   /** Whether the owner has finished opening the store. Until then, nothing is read or written here. */
   get hasJoined(): boolean {
     return (this.#hasJoined ||= this.#client.memory.storeProgress?.cursor() !== 0);
+  }
+
+  /** Whether the disk has been too full for this process's joining batch. */
+  get isUnrecorded(): boolean {
+    return this.#client.memory.storeProgress?.unrecordedProcess() !== 0;
+  }
+
+  /**
+   * Writes the joining batch if it is missing, and then returns trySync(). Needs the write lock. Throws
+   * ERR_DISK_FULL while the disk is full.
+   */
+  tryRecordProcess(): boolean {
+    if (!this.isUnrecorded) return true;
+    const { memory, context } = this.#client;
+    const [writeLock, now] = [this.#access, () => context.now()];
+    this.#write(() => StoreMember.recordLate({ store: writeLock.store, memory, writeLock, now }));
+    return this.trySync();
   }
 
   trySync(): boolean {

@@ -111,7 +111,8 @@ export class StoreKeeper implements Actor {
     client.space.flush();
     // There are no holes, so spare the housekeeper the search for them.
     sequencer.raiseDecidedMark(gateway.cursor.mark);
-    evict(client);
+    // Retain the junk that is not in the file yet (store-member.ts).
+    if (!gateway.isUnrecorded || gateway.cursor.mark >= sequencer.tail()) evict(client);
     // Without an end mark, every read has to list the segments.
     if (gateway.cursor.reservedMs === undefined && gateway.cursor.bytesLeft > 0)
       gateway.tryWithLock(() => gateway.writer.writeEndMark());

@@ -1,13 +1,21 @@
 /**
  * The batches with which a process joins and leaves a shared store. shared-store.ts supplies the files, the
  * locks and the waiting, so the simulation can run this part on its own disk.
+ *
+ * If the disk is too full for the joining batch, the process stays *unrecorded*: it is in the roster and
+ * follows the file, and its first change writes that batch. The first process may then not have recovered the
+ * store either. So a process that finds no recorded process alive completes the recovery in its joining
+ * batch. Repeating a recovery only skips positions.
  */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
+import { Absent } from '../journal/batch.ts';
 import { BatchCursor, NO_VISITOR } from '../journal/batch-cursor.ts';
+import { checkOverwrites } from '../journal/begin-appends.ts';
+import { isFailedSync, isFull } from '../journal/journal-folder.ts';
 import {
   contentsOf,
   damagedError,
@@ -18,18 +26,19 @@ import { PROCESS_MAX } from '../journal/process-roster.ts';
 import { copiesIn, segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
 import { segmentOffset } from '../journal/segments.ts';
 import { STORE_NAME, type StoreFile } from '../journal/store-file.ts';
+import { upgradeFormat } from '../journal/store-shape.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreWriter } from './store-writer.ts';
 
 export interface MemberParts {
   readonly store: StoreFile;
   readonly memory: LogMemory;
-  readonly writeLock: Pick<StoreAccess, 'tryLock' | 'unlock'>;
+  readonly writeLock: Pick<StoreAccess, 'tryLock' | 'unlock' | 'addWriter' | 'mayHaveWriters'>;
   readonly now: () => number;
 }
 
 export class StoreMember {
-  /** Whether the joining batch has been written. Read-only outside this class. */
+  /** Whether tryJoin() has succeeded. Read-only outside this class. */
   hasJoined = false;
   readonly cursor: BatchCursor;
   readonly #parts: MemberParts;
@@ -47,23 +56,43 @@ export class StoreMember {
     this.#writer = new StoreWriter({ store, cursor, memory, isCurrentFile: () => true, now });
   }
 
+  /** Writes the joining batch of an unrecorded process. Needs the write lock. Throws like a write. */
+  static recordLate(parts: MemberParts): void {
+    const { store, memory, writeLock } = parts;
+    // Check FIRST, so that a change on a full disk fails before it reads a segment.
+    checkOverwrites(store.file);
+    const member = new StoreMember(parts);
+    while (!member.cursor.advance(NO_VISITOR));
+    member.#rewriteUnsynced();
+    // This process has synced without that rewrite, so its headers would count those batches as durable.
+    member.sync();
+    member.#record(memory.storeProgress?.unrecordedProcess() ?? 0, writeLock.mayHaveWriters());
+    member.sync();
+    // Clear this LAST: other threads then grant positions.
+    memory.storeProgress?.setUnrecordedProcess(0);
+  }
+
   /**
-   * Writes and syncs the batch that records this process's number. Returns false if it cannot do so yet.
+   * Writes and syncs the batch that records this process's number, unless the disk is full. Returns false if
+   * the call has to be repeated.
    * @param numberOf Returns the number, or undefined if the attempt has to be repeated. It is called with the
    *   lock, and with the cursor at the store's end.
    */
   tryJoin(numberOf: () => number | undefined): boolean {
-    const { file, shape } = this.#parts.store;
+    const { memory, writeLock } = this.#parts;
     this.#tryWithLock(() => {
-      if (!this.#writer.mayJoin()) return;
+      // The writer is synced if this is the first process, and it has just recovered the store.
+      const isRecovered = this.#writer.isSynced || writeLock.mayHaveWriters();
+      if (!this.#writer.mayJoin(isRecovered)) return;
       const number = numberOf();
       if (number === undefined) return;
-      // A sync does not report a failure from before this process opened the file, so write again what such
-      // a failure may have lost.
-      const copies = copiesIn(this.cursor.segments.read());
-      rewriteUnsynced(file, shape, { ...this.contents().end, copies });
-      const threads = firstIncarnation(number + 1) - 1;
-      this.#writer.writeEmpty({ threads, hasNoTrims: this.cursor.last.hasNoTrims === true });
+      try {
+        this.#rewriteUnsynced();
+        this.#record(number, isRecovered);
+      } catch (error) {
+        if (!isFull(error as Error) || isFailedSync(error)) throw error;
+        memory.storeProgress?.setUnrecordedProcess(number);
+      }
       this.hasJoined = true;
     });
     // Sync BEFORE this process grants a position. The last durable batch may record a clean close.
@@ -91,6 +120,7 @@ export class StoreMember {
     // Positions are granted under the write lock, and any thread may sync at any time.
     memory.sequencer.raiseGrantLimit(Number.MAX_SAFE_INTEGER);
     memory.writeLock.transfer(WriteLockState.JOURNAL, WriteLockState.FREE);
+    memory.processes?.raiseNewest(this.cursor.last.number, processOf(this.cursor.last.threads));
     memory.storeProgress?.setCursor(this.cursor.offset);
   }
 
@@ -110,13 +140,41 @@ export class StoreMember {
    * Call sync() afterwards in either case.
    */
   tryLeave(hasOtherProcesses: () => boolean): boolean {
+    const { storeProgress } = this.#parts.memory;
     return this.#tryWithLock(() => {
-      if (!hasOtherProcesses()) this.#writer.writeClosed();
+      // An unrecorded process must not erase the grant window of an earlier run.
+      const isRecorded = storeProgress?.unrecordedProcess() === 0;
+      if (isRecorded && !hasOtherProcesses()) this.#writer.writeClosed();
     });
   }
 
   sync(): void {
     this.#writer.sync();
+  }
+
+  /** Writes again what a failed sync may have lost before this process opened the file. No sync reports it. */
+  #rewriteUnsynced(): void {
+    const { file, shape } = this.#parts.store;
+    const copies = copiesIn(this.cursor.segments.read());
+    rewriteUnsynced(file, shape, { ...this.contents().end, copies });
+  }
+
+  /** Writes the joining batch. Unless the store `isRecovered`, it also does the work of beginAppends(). */
+  #record(process: number, isRecovered: boolean): void {
+    const { store, writeLock } = this.#parts;
+    const { last } = this.cursor;
+    const writer = this.#writer;
+    // Processes with later numbers may have been recorded first.
+    const isNewest = isAfter(process, processOf(last.threads));
+    const threads = isNewest ? firstIncarnation(process + 1) - 1 : last.threads;
+    writer.begin();
+    for (let i = isRecovered ? 0 : last.window; i > 0; i--) writer.batch.addAbsent(Absent.JUNK);
+    writer.write({ threads, hasNoTrims: last.hasNoTrims === true });
+    if (!isRecovered) {
+      writer.sync();
+      upgradeFormat(store.file);
+    }
+    writeLock.addWriter();
   }
 
   /** Calls `action` with the write lock and the cursor at the end. Returns false if the lock is taken. */
@@ -142,12 +200,18 @@ export function nextProcessNumber(threads: number, taken: ReadonlySet<number>): 
   return number;
 }
 
+/** Returns whether `process` is less than half of all numbers ahead of `other`. The numbers wrap around. */
+function isAfter(process: number, other: number): boolean {
+  const distance = (process - Math.min(other, PROCESS_MAX) + PROCESS_MAX) % PROCESS_MAX;
+  return distance > 0 && distance < PROCESS_MAX / 2;
+}
+
 /**
  * Records this process's number in `memory`, once the store has been loaded into it. `batch` is the number of
- * the joining batch, or 0 if that batch is not written yet.
+ * the last loaded batch, or 0 for the first process.
  */
 export function setProcessNumber(memory: LogMemory, process: number, batch: number): void {
+  memory.processes?.raiseNewest(batch, processOf(memory.threads.lastIncarnation()));
   memory.threads.setLastIncarnation(firstIncarnation(process));
-  memory.processes?.raiseNewest(batch, process);
   memory.storeProgress?.raiseTrimMark(memory.sequencer.trimMark());
 }

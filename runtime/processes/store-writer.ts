@@ -33,7 +33,7 @@ import { StoreHealth } from './store-health.ts';
 
 /**
  * The grant window of a shared store. It counts batches as well as positions, because a batch has at most one
- * position.
+ * entry.
  */
 export const WINDOW = 8000;
 /** Recovery turns the window into junk in memory, so it is also limited to this share of the slots. */
@@ -94,13 +94,14 @@ export class StoreWriter {
    * Returns whether a joining process may write after the cursor's last batch. Throws ERR_CORRUPT if a later
    * batch is damaged. Without an end mark, a writer has died or the newest batch is damaged, and only the
    * running processes know which. They soon restore the end mark, or mark the next batch in the header.
+   * @param hasWriters False if no running process can write.
    */
-  mayJoin(): boolean {
+  mayJoin(hasWriters: boolean): boolean {
     const { cursor, now } = this.#parts;
     // The first process has just recovered the store.
     if (!this.isSynced) {
       cursor.checkEnd();
-      const isUnmarked = cursor.reservedMs === undefined && cursor.bytesLeft > 0;
+      const isUnmarked = hasWriters && cursor.reservedMs === undefined && cursor.bytesLeft > 0;
       if (isUnmarked && now() < (this.#unmarkedSinceMs ??= now()) + END_MARK_MS_MAX) return false;
     }
     this.health.join();
@@ -236,7 +237,8 @@ export class StoreWriter {
     let unsynced = this.#unsynced();
     // An end mark can outlast its batch. Check once per sync, which costs far more.
     if (unsynced === 0 && !cursor.isInPlace()) throw new StoreReplaced();
-    if (unsynced >= this.#window - 1) {
+    // The window counts batches, so a batch of junk must be durable BEFORE any position follows it.
+    if (unsynced >= this.#window - 1 || (unsynced > 0 && last.positions > 1)) {
       this.sync();
       unsynced = 0;
     }

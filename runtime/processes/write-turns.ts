@@ -36,6 +36,7 @@ interface Gateway {
   readonly hasJoined: boolean;
   readonly waitingReads: number;
   trySync(): boolean;
+  tryRecordProcess(): boolean;
 }
 
 export class WriteTurns {
@@ -72,7 +73,7 @@ export class WriteTurns {
       const reason = sequencer.rejectReason();
       if (reason !== 0) throw diskError(reason, 'nothing was changed');
       storeProgress?.setHolding(gateway.cursor.last.checksum | 1);
-      isReady = gateway.trySync() && !this.#isReservedByOther();
+      isReady = gateway.trySync() && !this.#isReservedByOther() && gateway.tryRecordProcess();
     } finally {
       if (!isReady) this.unlock();
     }

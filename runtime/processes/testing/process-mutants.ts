@@ -120,6 +120,30 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     seenBy: [REGRESSIONS, /that joins after a failed sync/],
   },
   {
+    what: 'a joining process does not complete a recovery',
+    file: MEMBER,
+    edits: [['isRecovered ? 0 : last.window', '0']],
+    seenBy: [REGRESSIONS, /the grant window is skipped/],
+  },
+  {
+    what: 'an unrecorded process records a clean close',
+    file: MEMBER,
+    edits: [['isRecorded && ', '']],
+    seenBy: [REGRESSIONS, /the grant window is skipped/],
+  },
+  {
+    what: 'a late joining batch lowers the newest process number',
+    file: MEMBER,
+    edits: [['const isNewest = ', 'const isNewest = true || ']],
+    seenBy: [REGRESSIONS, /no number is issued twice/],
+  },
+  {
+    what: 'an entry follows unsynced junk',
+    file: WRITER,
+    edits: [['last.positions > 1', 'false']],
+    seenBy: [REGRESSIONS, /the junk is durable/],
+  },
+  {
     what: 'recovery rewrites only the last of several unsynced batches',
     file: RECOVERY,
     edits: [['const { unsynced = 0 } = end;', 'const unsynced = 0;']],

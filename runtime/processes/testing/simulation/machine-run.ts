@@ -2,6 +2,7 @@
 import type { Random } from '../../../../actors/testing/simulation/random.ts';
 import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
+import { JournalReader } from '../../../journal/journal-reader.ts';
 import { STORE_NAME } from '../../../journal/store-file.ts';
 import type { SimulatedDisk } from '../../../journal/testing/simulated-disk.ts';
 import type { Procedure } from '../../../log/procedure.ts';
@@ -68,17 +69,21 @@ export class MachineRun {
       failedSync: sometimes(sometimes(0.03)),
     };
     machine.onPoint = (thread, point) => this.#atPoint(thread, point);
+    machine.onNoWriters = () => history.beginRecovery(this.#windowEnd());
   }
 
   /** Runs `count` steps, or fewer if the power fails. */
   run(count: number): void {
     const [machine, random] = [this.#machine, this.#random];
     const fillsDisk = random.chance(0.25);
+    const isCopyOnWrite = random.fork('disk').chance(0.25);
+    machine.rejectsOverwrites = isCopyOnWrite && random.chance(0.7);
     for (this.#stepsLeft = count; this.#stepsLeft > 0 && this.crashed === undefined; ) {
       if (fillsDisk && random.chance(0.03)) {
         const size = machine.disk.contents(STORE_NAME).length;
         machine.fileBytesMax = random.pick([size + random.below(1000), Number.POSITIVE_INFINITY]);
       }
+      if (isCopyOnWrite && random.chance(0.03)) machine.rejectsOverwrites = random.chance(0.4);
       // A file shrinks only after it has been mostly free for a second.
       machine.nowMs += random.chance(0.02) ? 1000 : random.exponential(this.#stepMs);
       this.#step();
@@ -111,6 +116,7 @@ export class MachineRun {
     machine.onPoint = () => {};
     machine.faults = { shortWrite: 0, failedWrite: 0, failedSync: 0 };
     machine.fileBytesMax = Number.POSITIVE_INFINITY;
+    machine.rejectsOverwrites = false;
     for (const process of processes) process.isFrozen = false;
     const isIdle = () => [...processes].every(({ threads }) => threads.every((t) => !t.isBusy));
     this.#runUntil(isIdle);
@@ -209,8 +215,19 @@ export class MachineRun {
     this.#asOwner(process, () => process.open(1 + this.#random.below(2)));
     if (!process.isOpen) return process.kill();
     recorder.mark(isFirst ? 'store recovered with processes' : 'process joined');
-    if (isFirst) this.#history.recovered(process.memory.sequencer.tail());
+    if (process.isUnrecorded)
+      recorder.mark(`opened on a full disk, ${isFirst ? 'first' : 'later'}`);
+    if (isFirst) this.#history.recovered(process.memory.sequencer.tail(), process.isUnrecorded);
     this.#begin(process, process.threads[1], (operations) => operations.readAll());
+  }
+
+  /** Returns the end of the grant window that the store records. */
+  #windowEnd(): number {
+    const file = this.#machine.disk.open(STORE_NAME);
+    assert(file !== undefined, 'the store exists');
+    const { end, window } = new JournalReader(file, STORE_NAME, this.#setup.shape).scan();
+    file.close();
+    return end.mark + window;
   }
 
   #close(process: SimulatedProcess): void {
@@ -278,6 +295,8 @@ export class MachineRun {
   #recordDurable(closed?: SimulatedProcess): void {
     for (const process of this.#setup.processes) {
       if (!process.isOpen && process !== closed) continue;
+      // An unrecorded process cannot repair an earlier failed sync, and acknowledges no change.
+      if (process.isUnrecorded) continue;
       const mark = process.memory.sequencer.durableMark();
       this.#history.durable = Math.max(this.#history.durable, mark);
     }

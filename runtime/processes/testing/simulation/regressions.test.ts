@@ -176,4 +176,65 @@ regressions('a stream has the retained entries that a later process has never se
   assert.equal(found, positions, 'a stream matches a scan');
 });
 
+/** Opens the store in `count` processes on a disk that rejects overwrites, and then frees space. */
+function openedOnFullDisk(setup: ProcessSetup, count: number): SimulatedProcess[] {
+  setup.machine.rejectsOverwrites = true;
+  const processes = Array.from({ length: count }, () => opened(setup));
+  assert.ok(processes.every(({ isOpen, isUnrecorded }) => isOpen && isUnrecorded));
+  assert.ok(appendIn(processes[0]) < 0, 'a change fails on the full disk');
+  setup.machine.rejectsOverwrites = false;
+  return processes;
+}
+
+function appendIn({ threads }: SimulatedProcess): number {
+  return threads[1].gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+}
+
+for (const writer of ['the first', 'a later', 'a new']) {
+  regressions(`${writer} process completes a recovery that a full disk has prevented`, () => {
+    const setup = newSetup(4096);
+    opened(setup).kill();
+    const [first, later] = openedOnFullDisk(setup, 2);
+    const tail = first.memory.sequencer.tail();
+    assert.ok(tail > 0);
+    const process = { 'the first': first, 'a later': later }[writer] ?? opened(setup);
+    assert.is(appendIn(process), tail, 'the grant window is skipped');
+    assert.equal([appendIn(first), appendIn(later)], [tail + 1, tail + 2]);
+  });
+}
+
+regressions('a process that has never written leaves the grant window when it closes', () => {
+  const setup = newSetup(4096);
+  opened(setup).kill();
+  const [reader] = openedOnFullDisk(setup, 1);
+  const tail = reader.memory.sequencer.tail();
+  reader.close();
+  reader.kill();
+  assert.is(appendIn(opened(setup)), tail, 'the grant window is skipped');
+});
+
+regressions('a process that is recorded late does not lower the next process number', () => {
+  const setup = newSetup(4096);
+  opened(setup);
+  const [older, newer] = openedOnFullDisk(setup, 2);
+  assert.equal([appendIn(newer), appendIn(older)], [0, 1]);
+  newer.kill();
+  assert.is(opened(setup).record.process, newer.record.process + 1, 'no number is issued twice');
+});
+
+regressions('junk is durable before a running process appends after it', () => {
+  const setup = newSetup(4096);
+  const running = opened(setup);
+  running.owner.isDead = true;
+  setup.machine.onPoint = (thread, point) => {
+    thread.isDead ||= point === 'sync';
+  };
+  const joining = new SimulatedProcess(setup, 'joining');
+  joining.owner.act(() => joining.open(1));
+  setup.machine.onPoint = () => {};
+  const position = appendIn(running);
+  assert.ok(position > 0);
+  assert.is(running.memory.sequencer.durableMark(), position, 'the junk is durable');
+});
+
 regressions.run();

@@ -28,6 +28,8 @@ const RARELY_HAPPENED = [
   'died at truncate',
   'file shrunk',
   'sync failed',
+  'opened on a full disk, first',
+  'opened on a full disk, later',
   'failed: ERR_DISK_FULL',
   'failed: ERR_DISK_FAILED',
   'stream read where another process has trimmed',

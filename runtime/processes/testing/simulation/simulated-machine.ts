@@ -10,6 +10,7 @@ import { assert } from '../../../../shared-memory/assert.ts';
 import type { JournalFile } from '../../../journal/journal-folder.ts';
 import { STORE_NAME } from '../../../journal/store-file.ts';
 import type { SimulatedDisk } from '../../../journal/testing/simulated-disk.ts';
+import type { MemberParts } from '../../store-member.ts';
 
 /** How many threads can be interrupted at once. */
 const DEPTH_MAX = 3;
@@ -75,13 +76,18 @@ export class SimulatedMachine {
   nowMs = 0;
   /** The size beyond which the file cannot grow. */
   fileBytesMax = Number.POSITIVE_INFINITY;
+  /** Whether even overwrites fail, as on a full copy-on-write disk. */
+  rejectsOverwrites = false;
   /** The probabilities that a write stops early, that a write fails, and that a sync fails. */
   faults = { shortWrite: 0, failedWrite: 0, failedSync: 0 };
   /** Whether a write or sync has failed. */
   hasFailed = false;
   /** Called at each point. It may run other threads, kill any thread, or cut the power. */
   onPoint: (thread: MachineThread, point: string) => void = () => {};
+  /** Called when a joining process learns that it has to recover the store. */
+  onNoWriters: () => void = () => {};
   readonly #threads: MachineThread[] = [];
+  readonly #writers: MachineThread[] = [];
   #lockHolder: MachineThread | undefined;
   #depth = 0;
 
@@ -114,7 +120,7 @@ export class SimulatedMachine {
   }
 
   /** Returns the thread's calls for the write lock. The system releases the lock of a dead thread. */
-  writeLockOf(thread: MachineThread): { tryLock(): boolean; unlock(): void } {
+  writeLockOf(thread: MachineThread): MemberParts['writeLock'] {
     return {
       tryLock: () => {
         this.point(thread, 'lock');
@@ -124,6 +130,12 @@ export class SimulatedMachine {
       },
       unlock: () => {
         if (this.#lockHolder === thread) this.#lockHolder = undefined;
+      },
+      addWriter: () => void this.#writers.push(thread),
+      mayHaveWriters: () => {
+        const hasWriters = this.#writers.some(({ isDead }) => !isDead);
+        if (!hasWriters) this.onNoWriters();
+        return hasWriters;
       },
     };
   }
@@ -168,7 +180,8 @@ export class SimulatedMachine {
   #write(thread: MachineThread, file: JournalFile, bytes: Uint8Array, offset: number): number {
     const { random, faults, disk } = this;
     const wanted = random.chance(faults.shortWrite) ? 1 + random.below(bytes.length) : bytes.length;
-    const count = Math.min(wanted, Math.max(this.fileBytesMax, file.size()) - offset);
+    const end = this.rejectsOverwrites ? 0 : Math.max(this.fileBytesMax, file.size());
+    const count = Math.min(wanted, end - offset);
     if (count <= 0 || random.chance(faults.failedWrite)) {
       const code = count <= 0 || random.chance(0.8) ? 'ENOSPC' : 'EIO';
       this.hasFailed = true;

@@ -16,6 +16,7 @@ import { Quiescence } from '../../../../shared-memory/quiescence.ts';
 import { beginAppends } from '../../../journal/begin-appends.ts';
 import { fillFrom } from '../../../journal/disk-store.ts';
 import { FileReader } from '../../../journal/file-reader.ts';
+import { isFailedSync, isFull } from '../../../journal/journal-folder.ts';
 import type { StoreShape } from '../../../journal/store-shape.ts';
 import { DEFAULT_TIMES } from '../../../log/client-options.ts';
 import { Deadline } from '../../../log/deadline.ts';
@@ -87,6 +88,10 @@ export class SimulatedProcess {
     return this.owner.isOnStack || this.threads.some(({ thread }) => thread.isOnStack);
   }
 
+  get isUnrecorded(): boolean {
+    return this.memory.storeProgress?.unrecordedProcess() !== 0;
+  }
+
   /** Opens the store in the order of shared-store.ts. Call it on the owner's thread. */
   open(clients: number): void {
     const { machine, shape, processes } = this.#setup;
@@ -108,7 +113,13 @@ export class SimulatedProcess {
     if (isFirst) {
       const contents = fillFrom(store, memory);
       register(contents.threads, contents.end.trimMark);
-      beginAppends(store, contents, memory);
+      try {
+        beginAppends(store, contents, memory);
+      } catch (error) {
+        // A store without a batch stands for a new file, which is not installed if this fails.
+        if (!isFull(error as Error) || isFailedSync(error) || contents.end.number === 0)
+          throw error;
+      }
     }
     const member = new StoreMember(parts);
     const { cursor } = member;

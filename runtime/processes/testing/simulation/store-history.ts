@@ -7,6 +7,8 @@ export const [JUNK, TRIMMED, CHECKPOINT] = ['junk', 'trimmed', 'checkpoint'];
 /** The changes that had returned when a read began, and that the read must therefore see. */
 export interface Returned {
   readonly end: Position;
+  /** Like `end`, but without positions that may be junk which is not in the file yet. */
+  readonly writtenEnd: Position;
   readonly trimMark: Position;
   readonly singleTrims: number;
 }
@@ -34,9 +36,13 @@ export class StoreHistory {
   readonly #appends = new Map<string, Position | undefined>();
   /** The tail after the latest recovery. Only recovery writes junk. */
   #recoveredEnd = 0;
+  /** Whether a full disk has prevented the first process from writing its junk, which no other process has. */
+  #isJunkUnwritten = false;
 
   returned(): Returned {
-    return { end: this.end, trimMark: this.trims.returned, singleTrims: this.#singleTrimCount };
+    const { end, trims } = this;
+    const writtenEnd = this.#isJunkUnwritten ? Math.min(end, this.durable) : end;
+    return { end, writtenEnd, trimMark: trims.returned, singleTrims: this.#singleTrimCount };
   }
 
   /** Returns the text of a new entry. */
@@ -48,6 +54,7 @@ export class StoreHistory {
 
   appended(text: string, position: Position, before: Returned): void {
     assert(position >= before.end, `no position is granted twice: position=${position}`);
+    this.#isJunkUnwritten = false;
     this.#record(position, text);
   }
 
@@ -64,8 +71,11 @@ export class StoreHistory {
   }
 
   checkTail(tail: Position, before: Returned): void {
-    const details = `tail=${tail}, end=${before.end}`;
-    assert(tail >= before.end, `a read sees every append that returned before it: ${details}`);
+    const details = `tail=${tail}, end=${before.writtenEnd}`;
+    assert(
+      tail >= before.writtenEnd,
+      `a read sees every append that returned before it: ${details}`,
+    );
   }
 
   /**
@@ -107,11 +117,17 @@ export class StoreHistory {
   }
 
   /** Call it when a process has opened the store that no other process had open. */
-  recovered(tail: Position): void {
+  recovered(tail: Position, isJunkUnwritten = false): void {
+    this.#isJunkUnwritten = isJunkUnwritten;
     const details = `tail=${tail}, end=${this.end}, durable=${this.durable}`;
     assert(tail >= this.durable, `nothing that was synced is lost: ${details}`);
     assert(tail >= this.end, `no position is granted twice: ${details}`);
-    this.#recoveredEnd = tail;
+    this.#recoveredEnd = Math.max(this.#recoveredEnd, tail);
+  }
+
+  /** Call it when a joining process may turn the positions up to `end` into junk. */
+  beginRecovery(end: Position): void {
+    this.#recoveredEnd = end;
   }
 
   #record(position: Position, found: string): void {

@@ -1,0 +1,228 @@
+/** Tests stores and tools on a disk that rejects every write, or the creation of every file and folder. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, extname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { gunzipSync } from 'node:zlib';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { findRoot } from '../../../tools/tidy/source-tree.ts';
+import { Peer } from '../processes/peer.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
+
+const noSpace = withCaseFilter(suite('a disk without any space'));
+const root = mkdtempSync(join(tmpdir(), 'tangolog-no-space-'));
+const library = join(root, 'no-space.so');
+const canPreload = process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0;
+const test = canPreload ? inLongRun(noSpace) : noSpace.skip;
+const here = dirname(fileURLToPath(import.meta.url));
+const peers: Peer[] = [];
+
+/** Makes calls fail in every folder named `disk`, while the file `no-writes` or `no-files` exists. */
+const LIBRARY = `#define _GNU_SOURCE
+  #include <errno.h>
+  #include <fcntl.h>
+  #include <stdarg.h>
+  #include <stdio.h>
+  #include <string.h>
+  #include <sys/syscall.h>
+  #include <unistd.h>
+  static int fails(const char *path, const char *flag) {
+    if (!strstr(path, "/disk/") || access(flag, F_OK)) return 0;
+    errno = EDQUOT;
+    return 1;
+  }
+  static int cannotWrite(int fd) {
+    char link[32], path[4096] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    return readlink(link, path, sizeof path - 1) > 0 && fails(path, "${root}/no-writes");
+  }
+  static int cannotCreate(const char *path) {
+    return access(path, F_OK) && fails(path, "${root}/no-files");
+  }
+  ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) {
+    return cannotWrite(fd) ? -1 : syscall(SYS_pwrite64, fd, bytes, count, at);
+  }
+  ssize_t write(int fd, const void *bytes, size_t count) {
+    return count > 8 && cannotWrite(fd) ? -1 : syscall(SYS_write, fd, bytes, count);
+  }
+  int ftruncate64(int fd, off64_t size) {
+    return cannotWrite(fd) ? -1 : syscall(SYS_ftruncate, fd, size);
+  }
+  int mkdir(const char *path, mode_t mode) {
+    return cannotCreate(path) ? -1 : syscall(SYS_mkdirat, AT_FDCWD, path, mode);
+  }
+  int open64(const char *path, int flags, ...) {
+    va_list rest;
+    va_start(rest, flags);
+    if ((flags & O_CREAT) && cannotCreate(path)) return -1;
+    return syscall(SYS_openat, AT_FDCWD, path, flags, va_arg(rest, int));
+  }`;
+
+noSpace.before(() => {
+  if (!canPreload) return;
+  writeFileSync(join(root, 'no-space.c'), LIBRARY);
+  execFileSync('cc', ['-shared', '-fPIC', '-o', library, join(root, 'no-space.c')]);
+  Object.assign(process.env, { LD_PRELOAD: library, UV_USE_IO_URING: '0' });
+});
+noSpace.after.each(async () => {
+  await Promise.all(peers.splice(0).map((peer) => peer.kill()));
+  setLimits();
+});
+noSpace.after(() => rmSync(root, { recursive: true }));
+
+function setLimits(...limits: ('no-writes' | 'no-files')[]): void {
+  for (const flag of ['no-writes', 'no-files']) rmSync(join(root, flag), { force: true });
+  for (const flag of limits) writeFileSync(join(root, flag), '');
+}
+
+function newDirectory(): string {
+  const disk = join(mkdtempSync(join(root, 'run-')), 'disk');
+  mkdirSync(disk);
+  return join(disk, 'store');
+}
+
+function opened(directory: string, processes = true): Promise<Peer> {
+  return peers[peers.push(Peer.inProcess()) - 1].open({ directory, processes });
+}
+
+/** Resolves to 'ok', or to the code of the error. */
+function add(peer: Peer, key: string): Promise<string> {
+  return peer.run(async ({ tango }, key) => {
+    const map = await tango.map('m');
+    return map.set(key, 1).then(
+      () => 'ok',
+      (error) => error.code,
+    );
+  }, key);
+}
+
+async function addEventually(peer: Peer, key: string): Promise<void> {
+  for (let result: string; (result = await add(peer, key)) !== 'ok'; )
+    assert.is(result, 'ERR_DISK_FULL');
+}
+
+function keysOf(peer: Peer): Promise<string> {
+  return peer.run(async ({ tango }) => [...(await tango.map('m')).keys()].join(''));
+}
+
+/** Creates a store that has the key `a`. */
+async function created(ending: 'close' | 'kill', processes = true): Promise<string> {
+  const directory = newDirectory();
+  const peer = await opened(directory, processes);
+  assert.is(await add(peer, 'a'), 'ok');
+  await (ending === 'close' ? peer.closeLog() : peer.kill());
+  return directory;
+}
+
+function tool(...args: string[]) {
+  const entry = join(here, `../../../bench/tangolog${extname(import.meta.url)}`);
+  return spawnSync(process.execPath, [entry, ...args], {
+    encoding: 'utf8',
+    timeout: 60_000,
+  });
+}
+
+for (const ending of ['close', 'kill'] as const) {
+  test(`several processes open a store at once after a ${ending}, and write once there is space`, async () => {
+    const directory = await created(ending, ending === 'kill');
+    setLimits('no-writes', 'no-files');
+    const all = await Promise.all([1, 2, 3].map(() => opened(directory)));
+    for (const peer of all) assert.is(await add(peer, 'x'), 'ERR_DISK_FULL');
+    for (const peer of all) assert.is(await keysOf(peer), 'a');
+    const listed = await all[0].run(({ tango }) => tango.stats().processes ?? []);
+    assert.is(new Set(listed.map(({ process }) => process)).size, 3);
+    setLimits();
+    for (const [i, peer] of all.entries()) {
+      await addEventually(peer, `${i}`);
+      for (const reader of all) assert.is(await keysOf(reader), 'a012'.slice(0, i + 2));
+    }
+    for (const peer of all) await peer.closeLog();
+    assert.is(await keysOf(await opened(directory, false)), 'a012');
+  });
+}
+
+test('a process joins running processes on a full disk, and they respect its locks later', async () => {
+  const directory = newDirectory();
+  const running = await opened(directory);
+  await add(running, 'a');
+  setLimits('no-writes', 'no-files');
+  const joined = await opened(directory);
+  assert.equal([await add(joined, 'x'), await keysOf(joined)], ['ERR_DISK_FULL', 'a']);
+  setLimits('no-files');
+  await addEventually(running, 'b');
+  assert.is(await keysOf(joined), 'ab');
+  await addEventually(joined, 'c');
+  await joined.run(async ({ tango }) => void (await (await tango.lock('l')).acquire()));
+  const isFree = () =>
+    running.run(async ({ tango }) => !!(await (await tango.lock('l')).tryAcquire()));
+  assert.not(await isFree());
+  assert.is(await keysOf(running), 'abc');
+});
+
+test('a later process upgrades a killed store of format 2 that was opened on a full disk', async () => {
+  const directory = newDirectory();
+  const sample = join(findRoot(here), 'cli/store-tools/formats/d4e95d9/killed.log.gz');
+  const bytes = gunzipSync(readFileSync(sample));
+  mkdirSync(directory);
+  writeFileSync(join(directory, 'log'), bytes);
+  const format = (): number => readFileSync(join(directory, 'log')).readUInt32LE(12);
+  setLimits('no-writes', 'no-files');
+  const first = await opened(directory);
+  const tail = await first.run(({ tango }) => tango.log.tail());
+  const second = await opened(directory);
+  await first.kill();
+  assert.is(format(), 2);
+  setLimits();
+  await addEventually(second, 'a');
+  assert.is(format(), 3);
+  assert.ok((await second.run(({ tango }) => tango.log.tail())) > tail, 'the window is skipped');
+});
+
+for (const processes of [false, true]) {
+  test(`a store opens without its side files: processes=${processes}`, async () => {
+    const directory = await created('close', false);
+    setLimits('no-files');
+    const peer = await opened(directory, processes);
+    assert.equal([await add(peer, 'b'), await keysOf(peer)], ['ok', 'ab']);
+    const failure = await opened(directory, !processes).catch((error) => error.code);
+    assert.is(failure, 'ERR_LOCKED');
+    await peer.closeLog();
+    setLimits('no-writes', 'no-files');
+    const reader = await opened(directory, processes);
+    assert.equal([await add(reader, 'x'), await keysOf(reader)], ['ERR_DISK_FULL', 'ab']);
+  });
+}
+
+test('the tools read a store on a full disk, and create no store there', async () => {
+  const directory = await created('kill');
+  const other = mkdtempSync(join(root, 'other-'));
+  const exported = join(other, 'export.jsonl');
+  setLimits('no-writes', 'no-files');
+  for (const command of ['inspect', 'verify']) assert.is(tool(command, directory).status, 0);
+  writeFileSync(exported, tool('export', directory).stdout);
+  for (const command of ['backup', 'recover']) {
+    assert.is(tool(command, directory, join(other, command)).status, 0);
+    assert.is(await keysOf(await opened(join(other, command))), 'a');
+  }
+  for (const limit of ['no-writes', 'no-files'] as const) {
+    for (const exists of [false, true]) {
+      const to = newDirectory();
+      if (exists) mkdirSync(to);
+      setLimits(limit);
+      for (const args of [
+        ['backup', directory, to],
+        ['recover', directory, to],
+        ['import', to, exported],
+      ]) {
+        const { status, stderr } = tool(...args);
+        assert.ok(status !== 0 && /no space|disk is full/.test(stderr), `${args}: ${stderr}`);
+        assert.not(existsSync(join(to, 'log')) || existsSync(join(to, 'log.new')));
+      }
+    }
+  }
+});
+
+noSpace.run();
