@@ -12,7 +12,7 @@
  * affects correctness, and every wait is bounded. It applies only among the threads of one process.
  *
  * The consumer of a queue also takes priority, if producers outrun it (consumer-share.ts). Other consumers do
- * not wait for it.
+ * not wait for it. The consumer ends its priority itself, unless it is idle for GRACE_MS.
  *
  * AdvisoryLock.PRECEDENCE (view-table.ts) stores the incarnation of the thread that has priority. The value
  * is negated once the transaction has succeeded; from then on, a waiting thread revokes the priority after
@@ -50,6 +50,8 @@ const CATCHING_UP = -2;
 const CONSUMING = -3;
 /** For this long after it has removed an element, a thread counts as a consumer. */
 const CONSUMER_MS = 200;
+/** How long producers wait for a consumer that has caught up and keeps appending. */
+export const CONSUMER_SHARE_MS_MAX = 16;
 
 export class Priority {
   readonly #client: LogClient;
@@ -133,6 +135,13 @@ export class Priority {
     this.#request(CONSUMING - stream);
   }
 
+  /** Lets the producers of `stream` continue, if this thread still has priority as its consumer. */
+  endForConsumer(stream: StreamId): void {
+    const { views } = this.#client.memory;
+    if (views.contested() === CONSUMING - stream)
+      views.unlock(AdvisoryLock.PRECEDENCE, -this.#client.incarnation);
+  }
+
   /** Gives up priority after a catch-up or a transaction, except for the grace period after onCommit(). */
   end(): void {
     const { incarnation, memory } = this.#client;
@@ -165,19 +174,21 @@ export class Priority {
     const { context, memory } = this.#client;
     const { views } = memory;
     let since = context.now();
+    let activeMs = since;
     let tail = this.#playback.position;
     for (let hasSucceeded = false; this.mustYield; yield* pause(POLL_MS)) {
       const owner = views.owner(AdvisoryLock.PRECEDENCE);
       const now = context.now();
-      // A consumer appends only AFTER it has caught up, so it cannot count as idle at that moment.
-      const isStarting = !hasSucceeded && views.contested() <= CONSUMING;
       if (owner < 0 && !hasSucceeded) {
         hasSucceeded = true;
-        since = now;
+        since = activeMs = now;
       }
       const last = tail;
       tail = this.#client.tail();
-      const isIdle = owner < 0 && tail === last && !isStarting;
+      if (tail !== last) activeMs = now;
+      // A consumer runs handlers between its appends, and a garbage collection may interrupt it.
+      const isIdle =
+        owner < 0 && tail === last && now - activeMs >= (this.#isConsuming ? GRACE_MS : 0);
       const hasTimedOut = now - since >= this.#waitMsMax(owner);
       // While a thread is catching up, a timeout ends only this change's wait. The next change waits again.
       const isCatchingUp = owner > 0 && this.#isCatchingUp;
@@ -195,8 +206,12 @@ export class Priority {
     return this.#client.memory.views.contested() <= CATCHING_UP;
   }
 
+  get #isConsuming(): boolean {
+    return this.#client.memory.views.contested() <= CONSUMING;
+  }
+
   #waitMsMax(owner: number): number {
-    if (owner < 0) return GRACE_MS;
+    if (owner < 0) return this.#isConsuming ? CONSUMER_SHARE_MS_MAX : GRACE_MS;
     if (this.#isCatchingUp) return CATCH_UP_MS_MAX;
     const isExclusive = this.#client.memory.views.contested() === ANY_STREAM;
     return isExclusive ? EXCLUSIVE_WAIT_MS_MAX : STREAM_WAIT_MS_MAX;

@@ -1,0 +1,32 @@
+/** A test worker that runs jobs, counts the starts of its handlers, and ends when the log is closed. */
+import { parentPort, workerData } from 'node:worker_threads';
+import { attach, type TangoHandle } from 'tangolog';
+
+const TIMEOUT_MS = 60_000;
+
+export interface RatesConfig {
+  readonly handle: TangoHandle;
+  readonly concurrency: number;
+  /** The number of starts in each period. */
+  readonly starts: Int32Array;
+  /** Replaces the clock. `period[0]` is the current period, and handlers block while it is 0. */
+  readonly clock?: {
+    readonly period: Int32Array;
+    readonly firstMs: number;
+    readonly stepMs: number;
+  };
+}
+
+async function main({ handle, concurrency, starts, clock }: RatesConfig): Promise<void> {
+  const period = (): number => (clock === undefined ? 0 : Atomics.load(clock.period, 0));
+  if (clock !== undefined) Date.now = () => clock.firstMs + period() * clock.stepMs;
+  const jobs = await (await attach(handle)).jobs('jobs');
+  const handler = (): void => {
+    Atomics.add(starts, period(), 1);
+    if (clock !== undefined) Atomics.wait(clock.period, 0, 0, TIMEOUT_MS);
+  };
+  parentPort?.postMessage('ready');
+  await jobs.work(handler, { concurrency });
+}
+
+void main(workerData as RatesConfig);
