@@ -9,15 +9,16 @@ import { Priority } from './priority.ts';
 const test = suite('consumer share');
 const STREAM = 7;
 /** The simulation has this many steps of STEP_MS. The producer adds one element in each step that it runs. */
-const [STEPS, STEP_MS] = [100_000, 0.01];
+const [STEPS, STEP_MS] = [200_000, 0.01];
 
 /**
  * Simulates a producer, and a consumer that needs a step to play each added element and `workSteps` for each
  * removal. Returns the parts of the time that they have spent on adding and on removing.
  * @param removalsMax The consumer stops after this many removals.
+ * @param idleSteps The consumer is idle for this many steps after every eighth removal.
  */
-function simulate(workSteps: number, removalsMax = Number.POSITIVE_INFINITY): [number, number] {
-  let [step, adds, played, removals] = [0, 0, 0, 0];
+function simulate(workSteps: number, removalsMax = STEPS, idleSteps = 0): [number, number] {
+  let [step, adds, played, removals, idleMs] = [0, 0, 0, 0, 0];
   const client = clientOfLog(0);
   const now = (): number => step * STEP_MS;
   client.start({ self: 0, now, random: () => 0, send: () => {}, after: () => {} });
@@ -46,12 +47,15 @@ function simulate(workSteps: number, removalsMax = Number.POSITIVE_INFINITY): [n
     played = adds;
     advance(unplayed);
   };
-  const share = new ConsumerShare({ client, priority, play }, STREAM);
+  const share = new ConsumerShare({ client, priority, play }, STREAM, () => idleMs);
   for (advance(1); step < STEPS && removals < removalsMax; removals++) {
     play();
     share.beforeRemoval(played - removals);
     play();
     advance(workSteps);
+    if (removals % 8 !== 0) continue;
+    advance(idleSteps);
+    idleMs += idleSteps * STEP_MS;
   }
   advance(STEPS);
   return [adds / STEPS, (removals * workSteps) / STEPS];
@@ -70,6 +74,11 @@ for (const workSteps of [150, 1000]) {
     assert.ok(parts[0] > 0.8, `parts=${parts}`);
   });
 }
+
+test('a consumer whose concurrent handlers wait hardly stops the producer', () => {
+  const parts = simulate(3, STEPS, 300);
+  assert.ok(parts[0] > 0.8, `parts=${parts}`);
+});
 
 test('a consumer that stops at any point hardly stops the producer', () => {
   for (const removalsMax of [0, 5, 20, 50]) {

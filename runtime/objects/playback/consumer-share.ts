@@ -6,9 +6,11 @@
  *
  *   │ window: all threads run │ the consumer catches up │ share: producers wait │ window │ …
  *
- * A consumer that removes few elements in its share is limited by its own work, such as slow handlers, and
- * gains nothing from stopping the producers. Its window then doubles.
+ * A consumer that is idle or slow in its share is limited by its own work, such as its handlers, and gains
+ * little from stopping the producers. Its window then doubles. The number of removals in a share cannot show
+ * this, because a garbage collection or a busy machine also reduces it.
  */
+import { performance } from '../../../shared-memory/real-time.ts';
 import type { StreamId } from '../records/log.ts';
 import { CONSUMER_SHARE_MS_MAX } from './priority.ts';
 import type { ThreadContext } from './thread-context.ts';
@@ -16,8 +18,8 @@ import type { ThreadContext } from './thread-context.ts';
 /** The shortest window, and the shortest share. */
 const PHASE_MS_MIN = 4;
 const WINDOW_MS_MAX = 256;
-/** A consumer is slow if it removes fewer elements than this per millisecond of its share. */
-const REMOVALS_PER_MS_MIN = 1;
+/** A consumer is slow if most removals in its share take this long, or if it is idle for this long. */
+const SLOW_MS = 1;
 /** The growth of the backlog that justifies stopping the producers, which costs them several polls. */
 const GROWTH_MIN = 64;
 
@@ -27,20 +29,26 @@ export type ShareContext = Pick<ThreadContext, 'priority' | 'play'> & {
 
 interface Share {
   readonly endMs: number;
-  /** The consumer is slow if this is still positive when the share ends. */
-  missingRemovals: number;
+  /** The thread's total idle time when the share began. */
+  readonly idleMs: number;
+  removedMs: number;
+  /** The number of fast removals minus the number of slow removals. */
+  balance: number;
 }
 
 export class ConsumerShare {
   readonly #context: ShareContext;
   readonly #stream: StreamId;
+  readonly #idleMs: () => number;
   #share: Share | undefined;
   #windowMs = PHASE_MS_MIN;
   /** When the current window began, and the smallest backlog since then. */
   #sinceMs = Number.NEGATIVE_INFINITY;
   #backlog = 0;
 
-  constructor(context: ShareContext, stream: StreamId) {
+  /** @param idleMs Returns the total time for which this thread's event loop has had nothing to do. */
+  constructor(context: ShareContext, stream: StreamId, idleMs = eventLoopIdleMs) {
+    this.#idleMs = idleMs;
     this.#context = context;
     this.#stream = stream;
   }
@@ -76,18 +84,23 @@ export class ConsumerShare {
       this.#windowMs > PHASE_MS_MIN
         ? PHASE_MS_MIN
         : Math.min(nowMs - this.#sinceMs, CONSUMER_SHARE_MS_MAX);
-    const endMs = client.context.now() + lengthMs;
-    this.#share = { endMs, missingRemovals: lengthMs * REMOVALS_PER_MS_MIN };
+    const removedMs = client.context.now();
+    this.#share = { endMs: removedMs + lengthMs, idleMs: this.#idleMs(), removedMs, balance: 0 };
   }
 
   /** Counts a removal, and ends the share if it is over, was revoked, or the queue is about to be empty. */
   #continueShare(share: Share, nowMs: number, isTaken: boolean): void {
-    const isRunning = isTaken && nowMs < share.endMs;
-    if (isRunning) share.missingRemovals--;
-    if (isRunning && this.#backlog > 1) return;
+    share.balance += nowMs - share.removedMs < SLOW_MS ? 1 : -1;
+    share.removedMs = nowMs;
+    if (isTaken && nowMs < share.endMs && this.#backlog > 1) return;
     this.#share = undefined;
     this.#context.priority.endForConsumer(this.#stream);
-    const isSlow = share.missingRemovals > 0;
+    const isSlow = share.balance < 0 || this.#idleMs() - share.idleMs >= SLOW_MS;
     this.#windowMs = isSlow ? Math.min(2 * this.#windowMs, WINDOW_MS_MAX) : PHASE_MS_MIN;
   }
+}
+
+/** Returns 0 in Bun, which does not measure the idle time. */
+function eventLoopIdleMs(): number {
+  return performance.eventLoopUtilization().idle;
 }
