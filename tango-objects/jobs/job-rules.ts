@@ -410,7 +410,9 @@ function crash<T>(
     failPermanently(table, crashed, now, /* nextAt */ decisions[0]);
     return 0;
   }
-  release(table, { ...crashed, isolation: { sharedCrashes, hasJoined: false } }, now);
+  // An isolated job waits for its due time, which may come from a clock that was ahead.
+  const dueAt = job.timing === undefined ? job.dueAt : Math.min(job.dueAt, now);
+  release(table, { ...crashed, dueAt, isolation: { sharedCrashes, hasJoined: false } }, now);
   return retriesLeft + 1;
 }
 

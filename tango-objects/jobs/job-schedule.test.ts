@@ -198,6 +198,16 @@ test('a delay, a backoff and retryIn() start again when the clock is set back', 
   assert.is(jobs.firstDue(), 2 * YEAR);
 });
 
+test('jobs without a delay that crash together are due after the clock is set back', () => {
+  const jobs = new Jobs();
+  for (const key of ['a', 'b']) {
+    jobs.add(key, YEAR, { retries: 0 });
+    jobs.take(YEAR);
+  }
+  jobs.apply(recoverOperation(jobs, THREAD, DAY, () => 0));
+  assert.is(jobs.next(WORKER, DAY, /* isIsolated */ true), 'a');
+});
+
 test('delayed jobs do not start early after the clock has been behind', () => {
   const jobs = new Jobs();
   for (let i = 0; i < 300; i++) jobs.add(`${i}`, YEAR, { delayMs: DAY });
