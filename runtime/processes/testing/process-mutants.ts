@@ -21,7 +21,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'a shared store begins a segment without a sync',
     file: WRITER,
     edits: [['this.sync();\n        this.#inSegment = undefined;', 'this.#inSegment = undefined;']],
-    seenBy: simulation(DAMAGED, 7),
+    seenBy: simulation(DAMAGED, 70),
   },
   {
     what: 'the end mark stays when a new segment begins',
@@ -33,7 +33,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'a header claims that all earlier batches are synced',
     file: WRITER,
     edits: [['hasNoTrims, unsynced, isTrimForced };', 'hasNoTrims, unsynced: 0, isTrimForced };']],
-    seenBy: simulation(DAMAGED, 59),
+    seenBy: simulation(DAMAGED, 13),
   },
   {
     what: 'a header counts synced batches as unsynced',
@@ -45,7 +45,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'recovery takes an unsynced batch for durable',
     file: 'runtime/journal/batch',
     edits: [['later.number - (later.unsynced ?? 0) > number', 'true']],
-    seenBy: simulation(DAMAGED, 59),
+    seenBy: simulation(DAMAGED, 13),
   },
   {
     what: 'recovery takes a durable batch for unsynced',
@@ -57,13 +57,13 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'more batches are unsynced than the grant window allows',
     file: WRITER,
     edits: [['unsynced >= this.#window - 1', 'false']],
-    seenBy: simulation(/no position is granted twice/, 51),
+    seenBy: simulation(/no position is granted twice/, 20),
   },
   {
     what: 'a segment is reused although another process retains it',
     file: WRITER,
     edits: [['Math.min(last.trimMark, this.#progress.retainedFrom())', 'last.trimMark']],
-    seenBy: simulation(/a held position stays readable/, 37),
+    seenBy: simulation(/a held position stays readable/, 45),
   },
   {
     what: 'a cursor does not check that its last batch is still in place',
@@ -87,7 +87,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
       ],
       [GRANT, `${GRANT} if (!isPlaced) this.#evictBelow(position + 1);`],
     ],
-    seenBy: simulation(/there are no holes below the tail|only recovery writes junk/, 15),
+    seenBy: simulation(/there are no holes below the tail|only recovery writes junk/, 10),
   },
   {
     what: 'a stream reader trusts a pointer that another process has trimmed',
