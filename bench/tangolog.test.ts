@@ -240,8 +240,8 @@ for (const [args, message] of [
   [['rum'], 'tangolog has no command "rum": did you mean run?'],
   [
     ['zzzzzz'],
-    'tangolog has no command "zzzzzz": ' +
-      'choose from run, bench, compare, top, simulate, inspect, verify, backup, recover, export, import, shell',
+    'tangolog has no command "zzzzzz": choose from ' +
+      'run, bench, compare, top, simulate, inspect, verify, backup, recover, export, import, shell',
   ],
   [['simulat'], 'tangolog has no command "simulat": did you mean simulate?'],
   [['simulate', '--sed=4'], 'simulate has no option --sed: did you mean --seed?'],

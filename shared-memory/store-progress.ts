@@ -69,7 +69,7 @@ export class StoreProgress {
     storeLong(this.#longs, HAS_SYNC_FAILED, 1);
   }
 
-  /** Returns this process's number while the disk has been too full for its joining batch, and otherwise 0. */
+  /** Returns this process's number while the disk is too full for its joining batch, and otherwise 0. */
   unrecordedProcess(): number {
     return loadLong(this.#longs, UNRECORDED_PROCESS);
   }

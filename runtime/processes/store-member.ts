@@ -152,7 +152,7 @@ export class StoreMember {
     this.#writer.sync();
   }
 
-  /** Writes again what a failed sync may have lost before this process opened the file. No sync reports it. */
+  /** Rewrites what a failed sync may have lost before this process opened the file. No sync reports it. */
   #rewriteUnsynced(): void {
     const { file, shape } = this.#parts.store;
     const copies = copiesIn(this.cursor.segments.read());

@@ -145,7 +145,7 @@ for (const processes of [false, true]) {
     });
   }
 
-  for (const ending of processes ? [] : ['await tango.close()', 'process.exit()']) {
+  for (const ending of ['await tango.close()', 'process.exit()']) {
     test(`${kind} opens if even overwrites fail, after ${ending}`, () => {
       const cwd = mkdtempSync(join(root, 'run-'));
       const opening = `const tango = await open(options);

@@ -8,7 +8,6 @@ import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { findRoot } from '../../../tools/tidy/source-tree.ts';
 import { Peer } from '../processes/peer.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 
@@ -126,7 +125,7 @@ function tool(...args: string[]) {
 }
 
 for (const ending of ['close', 'kill'] as const) {
-  test(`several processes open a store at once after a ${ending}, and write once there is space`, async () => {
+  test(`several processes open a store at once after a ${ending}, and write later`, async () => {
     const directory = await created(ending, ending === 'kill');
     setLimits('no-writes', 'no-files');
     const all = await Promise.all([1, 2, 3].map(() => opened(directory)));
@@ -164,7 +163,7 @@ test('a process joins running processes on a full disk, and they respect its loc
 
 test('a later process upgrades a killed store of format 2 that was opened on a full disk', async () => {
   const directory = newDirectory();
-  const sample = join(findRoot(here), 'cli/store-tools/formats/d4e95d9/killed.log.gz');
+  const sample = join(here, '../../../../cli/store-tools/formats/d4e95d9/killed.log.gz');
   const bytes = gunzipSync(readFileSync(sample));
   mkdirSync(directory);
   writeFileSync(join(directory, 'log'), bytes);

@@ -36,7 +36,7 @@ export class StoreHistory {
   readonly #appends = new Map<string, Position | undefined>();
   /** The tail after the latest recovery. Only recovery writes junk. */
   #recoveredEnd = 0;
-  /** Whether a full disk has prevented the first process from writing its junk, which no other process has. */
+  /** Whether a full disk has kept the first process from writing its junk, which no other process has. */
   #isJunkUnwritten = false;
 
   returned(): Returned {
