@@ -111,7 +111,12 @@ const FILE_READERS: Record<string, (store: StoreFile) => unknown> = {
   joining: (store) => {
     const sizes = { storageUnits: 1, replicas: 1, actorThreads: 1, attachMax: 1 };
     const { memory } = smallLog({ ...sizes, isKept: true, isShared: true });
-    const writeLock = { tryLock: () => true, unlock() {} };
+    const writeLock = {
+      tryLock: () => true,
+      unlock() {},
+      addWriter() {},
+      mayHaveWriters: () => true,
+    };
     let nowMs = 0;
     const member = new StoreMember({ store, memory, writeLock, now: () => (nowMs += 1000) });
     while (!member.tryJoin(() => 1));

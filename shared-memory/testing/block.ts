@@ -13,3 +13,8 @@ export function unblock(signal: SharedArrayBuffer): void {
   Atomics.store(words, 0, 1);
   Atomics.notify(words, 0);
 }
+
+/** Increments a count that several threads share. */
+export function increment(counts: Int32Array, index: number): void {
+  Atomics.add(counts, index, 1);
+}

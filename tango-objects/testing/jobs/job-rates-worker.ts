@@ -1,8 +1,7 @@
 /** A test worker that runs jobs, counts the starts of its handlers, and ends when the log is closed. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { attach, type TangoHandle } from 'tangolog';
-
-const TIMEOUT_MS = 60_000;
+import { blockUntilNotified, increment } from '../../../shared-memory/testing/block.ts';
 
 export interface RatesConfig {
   readonly handle: TangoHandle;
@@ -18,12 +17,12 @@ export interface RatesConfig {
 }
 
 async function main({ handle, concurrency, starts, clock }: RatesConfig): Promise<void> {
-  const period = (): number => (clock === undefined ? 0 : Atomics.load(clock.period, 0));
+  const period = (): number => clock?.period[0] ?? 0;
   if (clock !== undefined) Date.now = () => clock.firstMs + period() * clock.stepMs;
   const jobs = await (await attach(handle)).jobs('jobs');
   const handler = (): void => {
-    Atomics.add(starts, period(), 1);
-    if (clock !== undefined) Atomics.wait(clock.period, 0, 0, TIMEOUT_MS);
+    increment(starts, period());
+    if (clock !== undefined) blockUntilNotified(clock.period.buffer as SharedArrayBuffer);
   };
   parentPort?.postMessage('ready');
   await jobs.work(handler, { concurrency });

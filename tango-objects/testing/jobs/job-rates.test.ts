@@ -5,6 +5,7 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { increment, unblock } from '../../../shared-memory/testing/block.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { LogLocations } from '../contract/places.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
@@ -51,8 +52,7 @@ for (const place of ['in memory', 'on disk']) {
       const [jobs, starts] = [await tango.jobs('jobs'), sharedCounts(1)];
       await startWorkers(threads, { handle: tango.handle, concurrency, starts });
       let adds = 0;
-      while (Atomics.load(starts, 0) < STARTS && adds < STARTS * ADDS_PER_START_MAX)
-        await jobs.add(adds++);
+      while (starts[0] < STARTS && adds < STARTS * ADDS_PER_START_MAX) await jobs.add(adds++);
       assert.ok(starts[0] >= STARTS, `starts=${starts[0]}, adds=${adds}`);
     });
   }
@@ -69,11 +69,11 @@ test('threads together start `max` handlers per period, also if their takes were
   const clock = { period: sharedCounts(1), firstMs: Date.now(), stepMs: perMs + 1000 };
   await startWorkers(threads, { handle: tango.handle, concurrency, starts, clock });
   // Each thread blocks in its first handler, so the other jobs that it has taken start in the next period.
-  await until('a handler in each thread', () => Atomics.load(starts, 0) >= threads);
+  await until('a handler in each thread', () => starts[0] >= threads);
   for (let period = 1; period < periods; period++) {
-    Atomics.store(clock.period, 0, period);
-    Atomics.notify(clock.period, 0);
-    await until(`the jobs of period ${period}`, () => Atomics.load(starts, period) >= max);
+    if (period === 1) unblock(clock.period.buffer as SharedArrayBuffer);
+    else increment(clock.period, 0);
+    await until(`the jobs of period ${period}`, () => starts[period] >= max);
   }
   assert.equal([...starts], [threads, max, max, max]);
 });
