@@ -326,7 +326,7 @@ export class Views {
       inTurns: (result) => this.link.timeSliced(result),
       syncCluster: this.client.memory.capabilities.isRemote ? this.sync : undefined,
       sendNow: () => this.#sendNow(),
-      beforeRemoval: new ConsumerShare(this, streamOf(id)).beforeRemoval,
+      consumer: new ConsumerShare(this, streamOf(id)),
     };
   };
 

@@ -581,7 +581,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     // Registers this object now, so that close() finds it while its first take is still in flight.
     if (operation[0] === TAKE || operation[0] === TAKE_ISOLATED) {
       this.#sessions?.watch(this);
-      this.#binding.beforeRemoval?.(this.#table.waiting);
+      this.#binding.consumer?.beforeRemoval(this.#table.waiting);
     }
     const written = this.change<R>(operation, conflictKeysOf(operation), ANY_GENERATION);
     if (outcomeOf(operation) === undefined) return written;

@@ -114,6 +114,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    */
   peek(): T | undefined {
     if (hasSurplus(arguments, 0)) throw surplusError('peek', arguments, 0);
+    this.#binding.consumer?.beforePeek();
     this.#readHead();
     return forReader(this.#elements[this.#head - this.#first]);
   }
@@ -175,7 +176,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   shiftSync(): T | undefined {
     if (hasSurplus(arguments, 0)) throw surplusError('shiftSync', arguments, 0);
     if (this.#binding.isInBody()) this.#readHead();
-    else this.#binding.beforeRemoval?.(this.#tail - this.#head);
+    else this.#binding.consumer?.beforeRemoval(this.#tail - this.#head);
     return elementOf(this.changeSync<Shifted<T>>([SHIFT], [HEAD]));
   }
 
@@ -325,7 +326,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   #shift(): Promise<Shifted<T>> {
-    this.#binding.beforeRemoval?.(this.#tail - this.#head);
+    this.#binding.consumer?.beforeRemoval(this.#tail - this.#head);
     return this.change([SHIFT], [HEAD]);
   }
 

@@ -123,11 +123,8 @@ export interface ObjectBinding {
    *   changes. Does nothing in a transaction or in apply().
    */
   sendNow(): void;
-  /**
-   * @internal Call before a change that removes one of `backlog` waiting elements, outside a transaction. It
-   *   may play the log. See ConsumerShare.
-   */
-  readonly beforeRemoval?: (backlog: number) => void;
+  /** @internal See ConsumerShare. Both calls may play the log. */
+  readonly consumer?: { beforePeek(): void; beforeRemoval(backlog: number): void };
 }
 
 /**

@@ -25,6 +25,7 @@ const GROWTH_MIN = 64;
 
 export type ShareContext = Pick<ThreadContext, 'priority' | 'play'> & {
   readonly client: Pick<ThreadContext['client'], 'context'>;
+  readonly playback: Pick<ThreadContext['playback'], 'isBusy'>;
 };
 
 interface Share {
@@ -53,8 +54,19 @@ export class ConsumerShare {
     this.#stream = stream;
   }
 
-  /** Call before each change that removes an element, with the number of waiting elements. Never throws. */
-  readonly beforeRemoval = (backlog: number): void => {
+  /**
+   * Call before reading the first element, which a consumer may do before its first removal. A thread that
+   * never removes anything takes priority at most once, because only a removal ends its share. Never throws.
+   */
+  beforePeek(): void {
+    const { client, playback, priority } = this.#context;
+    if (this.#share !== undefined || playback.isBusy || !priority.hasBacklog) return;
+    const nowMs = client.context.now();
+    if (nowMs - this.#sinceMs >= this.#windowMs) this.#beginShare(nowMs);
+  }
+
+  /** Call before each removal outside a transaction, with the number of waiting elements. Never throws. */
+  beforeRemoval(backlog: number): void {
     const { client, priority } = this.#context;
     const nowMs = client.context.now();
     priority.onConsume(nowMs);
@@ -68,7 +80,7 @@ export class ConsumerShare {
     this.#backlog = Math.min(this.#backlog, backlog);
     if (backlog - this.#backlog >= GROWTH_MIN && nowMs - this.#sinceMs >= this.#windowMs)
       this.#beginShare(nowMs);
-  };
+  }
 
   #beginShare(nowMs: number): void {
     const { client, priority, play } = this.#context;
