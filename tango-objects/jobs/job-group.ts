@@ -1,4 +1,7 @@
-/** The waiting and running jobs of one group, indexed so that the group's next job is found in O(log n). */
+/**
+ * The waiting and running jobs of one group. Finding the group's next job costs O(log n) for each different
+ * priority among its repeating jobs.
+ */
 import { hasBegun, type JobEntry } from './job-entry.ts';
 import { JobQueue, type Queued } from './job-queue.ts';
 import { repeats } from './job-terms.ts';

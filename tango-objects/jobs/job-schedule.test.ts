@@ -230,6 +230,31 @@ test('adding a cron job again repairs a run that format 2 has planned too late',
   assert.is(jobs.firstDue(), HOUR);
 });
 
+for (const [kind, options] of Object.entries(HOURLY)) {
+  test(`an extra run repairs an imported job that was planned too late: ${kind}`, () => {
+    const jobs = jobsWith(YEAR, options).imported();
+    jobs.apply([RUN_NOW, 'a', 0]);
+    assert.equal(jobs.runAll(0), ['a']);
+    jobs.repair(0);
+    assert.is(jobs.firstDue(), HOUR);
+  });
+
+  test(`an imported job continues if the clock is set back during its run: ${kind}`, () => {
+    const jobs = jobsWith(YEAR, options).imported();
+    jobs.apply(completeOperation(jobs.take(YEAR + HOUR), 0));
+    jobs.repair(0);
+    assert.is(jobs.firstDue(), HOUR);
+  });
+
+  test(`adding an imported job again repairs a retry that is due too late: ${kind}`, () => {
+    const before = jobsWith(YEAR, { ...options, backoffMs: 1 });
+    reject(before, before.take(YEAR + HOUR), YEAR + HOUR);
+    const jobs = before.imported();
+    jobs.add('a', 0, options);
+    assert.ok(jobs.firstDue() <= HOUR + 1, `dueAt=${jobs.firstDue()}`);
+  });
+}
+
 test('keepMs exempts a failed job from the limit on failed jobs, until it has passed', () => {
   const before = new Jobs();
   for (let i = 0; i < 1003; i++) {

@@ -5,7 +5,7 @@ import { awaitsPlannedRun, hasBegun, type JobEntry, type JobSpec } from './job-e
 import { type Decisions, type NextAt, SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
 import { SUBMIT_FIELDS } from './job-options.ts';
 import { blankTerms, type JobTerms, readFields, repeats } from './job-terms.ts';
-import { movedBack, restored, timingAt } from './job-timing.ts';
+import { movedBack, restored, timed, timingAt } from './job-timing.ts';
 import type { JobSchedule } from './job-types.ts';
 
 /** The default of `backoffMsMax`. A `backoffMs` above it is used unchanged. */
@@ -76,7 +76,7 @@ export function resubmitted<T>(current: JobEntry<T>, added: JobSpec<T>, now: num
     if (job.timing === undefined && nextAt !== undefined && nextAt < job.plannedAt) {
       job = { ...job, timing: { setAt: job.plannedAt } };
     }
-    job = movedBack(job, now, nextAt);
+    job = movedBack(hasBegun(job) ? timed(job, now) : job, now, nextAt);
   }
   return replaceWaitingJob(job, added, now, hasBegun(job));
 }

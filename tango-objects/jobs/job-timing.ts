@@ -12,7 +12,7 @@
  * The operations of formats 1 and 2 give a job no timing, and the rules that format 3 has changed apply only
  * to a job that has a timing. That is how one set of rules replays both formats.
  */
-import { awaitsPlannedRun, type JobEntry, type Timing } from './job-entry.ts';
+import { awaitsPlannedRun, hasBegun, type JobEntry, type Timing } from './job-entry.ts';
 import { repeats } from './job-terms.ts';
 
 /** Clocks that differ by at most this much count as equal. It is part of the stored format. */
@@ -20,7 +20,17 @@ export const CLOCK_TOLERANCE_MS = 5000;
 
 /** Returns the job with a timing, so that the rules of format 3 apply to it. */
 export function timed<T>(job: JobEntry<T>, now: number): JobEntry<T> {
-  return job.timing === undefined ? { ...job, timing: { setAt: now } } : job;
+  if (job.timing !== undefined) return job;
+  return { ...job, timing: { setAt: Math.max(now, earliestSetAt(job)) } };
+}
+
+/** Returns a time that some clock must have shown, according to the `plannedAt` of a repeating job. */
+function earliestSetAt(job: JobEntry<unknown>): number {
+  const { cron, everyMs, delayMs } = job.terms;
+  if (cron !== undefined && hasBegun(job)) return job.plannedAt;
+  // A job from format 1 has no stored delay, so its first run may be at any time.
+  if (everyMs === undefined || delayMs === undefined) return Number.NEGATIVE_INFINITY;
+  return job.plannedAt - Math.max(everyMs, delayMs);
 }
 
 /**
