@@ -14,9 +14,8 @@ import { running } from './objects/base/running.ts';
 /** The options of this library's calls, and their usual names elsewhere. Other objects may be event data. */
 const OPTION_NAMES = new Set(
   `signal timeoutMs timeout drain force durability sync retries ttlMs ttl expires expiresAt delayMs
-   version ifVersion ifAbsent recursive ephemeral prefix gt gte lt lte limit objects streams`.split(
-    /\s+/,
-  ),
+   version ifVersion ifAbsent recursive ephemeral prefix gt gte lt lte limit objects streams
+   group priority min max`.split(/\s+/),
 );
 
 /** Returns true if a call has a meaningful argument after the first `count`. */

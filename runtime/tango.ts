@@ -155,7 +155,7 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   drop(name: string): Promise<boolean> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('drop', arguments, 1);
+    if (hasSurplus(arguments, 1)) return rejectSurplus('drop', arguments, 1);
     return this.#views.drop(name);
   }
 

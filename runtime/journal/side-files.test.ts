@@ -1,9 +1,17 @@
-import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  lstatSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { removeUnusable } from './side-files.ts';
+import { inFolder, removeUnusable } from './side-files.ts';
 
 const sideFiles = suite('side files');
 const root = mkdtempSync(join(tmpdir(), 'tangolog-side-'));
@@ -27,6 +35,18 @@ sideFiles('on other systems, a file is removed whatever its mode', () => {
   writeFileSync(path, '');
   removeUnusable(path, denied, 'linux');
   assert.not(existsSync(path));
+});
+
+sideFiles('a file or a link in the place of a folder is replaced', () => {
+  const [file, dangling, link] = ['file', 'dangling', 'link'].map((name) => join(root, name));
+  writeFileSync(file, '');
+  symlinkSync(join(root, 'missing'), dangling);
+  symlinkSync(root, link);
+  for (const path of [file, dangling, link])
+    assert.ok(
+      inFolder(path, lstatSync(root), () => lstatSync(path).isDirectory()),
+      path,
+    );
 });
 
 sideFiles.run();

@@ -71,19 +71,14 @@ export function succeeds(call: () => unknown): boolean {
 }
 
 function adoptFolder(path: string, { uid, gid, mode }: Ownership): void {
+  removeUnlessFolder(path);
   try {
     mkdirSync(path);
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') throw error;
   }
   if (process.platform === 'win32') return;
-  let folder: number | undefined;
-  try {
-    folder = unlessMissing(() => openSync(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
-  } catch (error) {
-    // The target of a symbolic link is not the store's to change. Linux reports ENOTDIR instead.
-    if (codeOf(error) !== 'ELOOP') throw error;
-  }
+  const folder = unlessMissing(() => openSync(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
   if (folder === undefined) return;
   try {
     // A user who may read `log` may also search the folder.
@@ -91,6 +86,12 @@ function adoptFolder(path: string, { uid, gid, mode }: Ownership): void {
   } finally {
     closeSync(folder);
   }
+}
+
+/** Removes a file or a link that is in the place of a folder. */
+function removeUnlessFolder(path: string): void {
+  if (unlessMissing(() => lstatSync(path))?.isDirectory() === false)
+    unlessMissing(() => unlinkSync(path));
 }
 
 function isReadOnly(path: string): boolean {

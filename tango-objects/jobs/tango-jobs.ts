@@ -209,7 +209,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
    */
   delete(key: string): Promise<boolean> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('delete', arguments, 1);
+    if (hasSurplus(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     if (this.#binding.isInBody()) return Promise.resolve(this.deleteSync(key));
     checkKey(key);
     return this.change([DELETE, key], [conflictKeyOfJob(key)]);
@@ -217,7 +217,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /** Removes a job and returns true if it existed. Blocks outside a transaction. See {@link delete}. */
   deleteSync(key: string): boolean {
-    if (hasOptions(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
+    if (hasSurplus(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     checkKey(key);
     // The result also depends on whether a finished job has expired.
     if (this.#binding.isInBody()) this.ready(EXPIRY_CONFLICT_KEY);

@@ -281,13 +281,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * concurrent call deleted it first.
    */
   delete(ledger: number): Promise<boolean> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('delete', arguments, 1);
+    if (hasSurplus(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     return this.change<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
   /** Deletes a ledger and blocks until the change is in the log. See {@link delete}. */
   deleteSync(ledger: number): boolean {
-    if (hasOptions(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
+    if (hasSurplus(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 

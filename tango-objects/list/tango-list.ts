@@ -281,13 +281,15 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
    */
   delete(index: number): Promise<T> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('delete', arguments, 1);
+    if (hasSurplus(arguments, 1) || hasCount(arguments))
+      return rejectSurplus('delete', arguments, 1);
     return this.#changeAtAsync<T>([DELETE, index], []);
   }
 
   /** Removes an element, blocks until the change is in the log, and returns it. See {@link delete}. */
   deleteSync(index: number): T {
-    if (hasSurplus(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
+    if (hasSurplus(arguments, 1) || hasCount(arguments))
+      throw surplusError('deleteSync', arguments, 1);
     return this.#changeAtSync<T>([DELETE, index], []);
   }
 
@@ -467,4 +469,9 @@ function clampIndex(index: number, length: number): number {
 /** Accepts every safe integer, including negative integers. */
 function checkAnyInteger(name: string, value: unknown): void {
   checkInteger(name, value, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+}
+
+/** Returns true for `delete(index, count)`, which hasSurplus() would mistake for an element and its index. */
+function hasCount(args: IArguments): boolean {
+  return args.length === 2 && typeof args[1] === 'number';
 }

@@ -269,14 +269,14 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Deletes a key. Resolves to true if the key existed. */
   delete(key: K): Promise<boolean> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('delete', arguments, 1);
+    if (hasSurplus(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     const normalized = this.keyOf(key);
     return this.promised(() => this.#changeIf([DELETE, normalized]));
   }
 
   /** Deletes a key and blocks until the change is in the log. Returns true if the key existed. */
   deleteSync(key: K): boolean {
-    if (hasOptions(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
+    if (hasSurplus(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     return this.#changeIfSync([DELETE, this.keyOf(key)]);
   }
 

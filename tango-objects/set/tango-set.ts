@@ -133,13 +133,13 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Removes a value. Resolves to true if the value was present. */
   delete(value: T): Promise<boolean> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('delete', arguments, 1);
+    if (hasSurplus(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     return this.change([DELETE, value], [value]);
   }
 
   /** Removes a value and blocks until the change is in the log. Returns true if the value was present. */
   deleteSync(value: T): boolean {
-    if (hasOptions(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
+    if (hasSurplus(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     return this.changeSync([DELETE, value], [value]);
   }
 

@@ -108,7 +108,7 @@ function describeLosses(report: RecoveryReport): string[] {
     tokensAbove !== undefined &&
       `all locks are released, and fencing tokens continue above ${tokensAbove}`,
     !report.closed &&
-      'the source was not closed, so the new store has the changes that were in its file',
+      'the source has no record of a close, so the new store has the changes that were in its file',
   ].filter((line) => line !== false);
 }
 

@@ -172,6 +172,23 @@ test('a query or a removal rejects any other argument', async () => {
   assert.is(await codeOf(() => open(new URL('file:///data') as never)), INVALID);
 });
 
+test('a deletion rejects a second key or a count, and a pause rejects a group', async () => {
+  const tango = await logs.open();
+  const [list, jobs] = [await tango.list('list'), await tango.jobs('jobs')];
+  await list.push(1, 2);
+  const calls: [object, string, ...unknown[]][] = [
+    [await tango.map('map'), 'delete', 'a', 'b'],
+    [await tango.set('set'), 'deleteSync', 'a', 'b'],
+    [await tango.counter('counter'), 'add', 10, { max: 4 }],
+    [jobs, 'delete', 'a', 'b'],
+    [jobs, 'pause', { group: 'a' }],
+    [list, 'delete', 0, 2],
+    [tango, 'drop', 'map', 'set'],
+  ];
+  for (const [object, name, ...args] of calls)
+    assert.is(await codeOf(() => Reflect.get(object, name).apply(object, args)), INVALID, name);
+});
+
 test('an async method rejects, but throws in a transaction', async () => {
   const tango = await logs.open();
   const set = await tango.set('set');
