@@ -14,7 +14,6 @@ export {
 export type { EtcdOptions } from './runtime/cluster/etcd/etcd-options.ts';
 export type { Dashboard, DashboardOptions } from './runtime/dashboard/dashboard.ts';
 export type { EntriesOptions } from './runtime/entries.ts';
-export type { ProcessStats } from './runtime/journal/process-files.ts';
 export type { LinkKind } from './runtime/log/client-options.ts';
 export type { Durability, ObjectOptions } from './runtime/log/durability.ts';
 export type { TangoEvents } from './runtime/log/events.ts';
@@ -58,6 +57,7 @@ export type {
   TangoStats,
   UnitStats,
 } from './runtime/stats/tango-stats.ts';
+export type { ProcessStats } from './runtime/store/process-files.ts';
 export type { StreamCursor } from './runtime/stream-cursor.ts';
 export type { TangoHandle } from './runtime/tango-handle.ts';
 export type {

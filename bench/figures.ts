@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { readMachine } from '../cli/text/machine.ts';
+import { readMachine } from '../common/text/machine.ts';
 import { benchCommand } from './experiments/bench-command.ts';
 import { plansOf } from './figures/read-figures.ts';
 import { quoteFigures, writeFigures } from './figures/write-figures.ts';

@@ -1,11 +1,11 @@
 /** The command line: `tangolog run`, `simulate`, `top`, and the store tools. */
 import { createRequire } from 'node:module';
 import { Command, CommanderError } from 'commander';
-import { nearestWord, show } from '../common/arguments.ts';
-import { runCommand } from './run/run-command.ts';
-import { simulateCommand } from './simulate/simulate-command.ts';
+import { runCommand } from '../bench/run/run-command.ts';
+import { simulateCommand } from '../bench/simulate/simulate-command.ts';
+import { hint, show } from '../common/arguments.ts';
+import { UsageError } from '../common/text/option-values.ts';
 import { storeCommands } from './store-tools/store-commands.ts';
-import { UsageError } from './text/option-values.ts';
 
 export const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
@@ -121,12 +121,6 @@ function describeExcessArguments(command: Command): string {
   const allowed =
     length === 0 ? 'no arguments' : length === 1 ? 'one argument' : `${length} arguments`;
   return `${command.name()} takes ${allowed}, but got ${given}`;
-}
-
-/** Returns a message suffix that suggests the closest known word, or lists all known words. */
-export function hint(word: string, known: readonly string[]): string {
-  const nearest = nearestWord(word, known);
-  return nearest === undefined ? `: choose from ${known.join(', ')}` : `: did you mean ${nearest}?`;
 }
 
 /** Returns the text to print for an error: its message, or its stack if the error looks like a bug. */

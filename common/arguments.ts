@@ -88,6 +88,12 @@ export function builtInNameOf(value: unknown): string | undefined {
   return BUILT_IN_TAG.exec(Object.prototype.toString.call(value))?.[1];
 }
 
+/** Returns a message suffix that suggests the closest known word, or lists all known words. */
+export function hint(word: string, known: readonly string[]): string {
+  const nearest = nearestWord(word, known);
+  return nearest === undefined ? `: choose from ${known.join(', ')}` : `: did you mean ${nearest}?`;
+}
+
 /** Returns the known word that is most similar to `word`, or undefined if none is similar enough. */
 export function nearestWord(word: string, known: readonly string[]): string | undefined {
   const distanceMax = Math.max(2, Math.floor(word.length / 3));

@@ -51,7 +51,7 @@ async function start(): Promise<void> {
     isBackendThread && data.backend ? await loadBackendActor(data.backend, data) : undefined;
   const hasClient = isHousekeeper || isBackendThread;
   const fileReader =
-    hasClient && memory.sizes.hasWindow ? await import('./journal/file-reader.ts') : undefined;
+    hasClient && memory.sizes.hasWindow ? await import('./store/file-reader.ts') : undefined;
   runActorThread(data, (memory, flight) => {
     fileReader?.readFromStore(memory);
     const hosted = backendActor?.(memory, flight) ?? actorsOn(memory, flight, housekeeping);

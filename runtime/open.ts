@@ -229,7 +229,7 @@ export async function attachAs<T extends Tango>(
   const cleanups: Cleanups = [() => attachment.leave()];
   try {
     const memory = new LogMemory(handle.buffers);
-    if (memory.sizes.hasWindow) (await import('./journal/file-reader.ts')).readFromStore(memory);
+    if (memory.sizes.hasWindow) (await import('./store/file-reader.ts')).readFromStore(memory);
     const backendClient = await connectBackend(handle, { memory, link: kind });
     const flight = new Flight(memory.threads, thread);
     const own = { memory, kind, flight, thread, incarnation, times: handle.times };

@@ -392,7 +392,7 @@ export class Tango implements AsyncDisposable {
       const synced = gateway && this.#runStep(gateway.sync());
       // If etcd is lost, this process's copy may be the only one, so it must still be possible to save it.
       await (sharedStore ? synced : synced?.catch(() => {}));
-      const { backUp } = await inRootContext(() => import('./journal/backup.ts'));
+      const { backUp } = await inRootContext(() => import('./store/backup.ts'));
       return backUp({ ...this.#copyContext(), backend: this.#parts.backendClient }, to);
     });
   }

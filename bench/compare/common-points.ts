@@ -1,6 +1,7 @@
 /** Finds the points that two runs have in common, and checks that the runs are comparable. */
-import { flagOf, UsageError } from '../../cli/text/option-values.ts';
+
 import { show } from '../../common/arguments.ts';
+import { flagOf, UsageError } from '../../common/text/option-values.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { UsageError } from '../../cli/text/option-values.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { syntheticRun } from '../report/testing/synthetic-runs.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { Point } from '../sweep/trial.ts';

@@ -6,11 +6,11 @@
  *   latency p99   12.1 µs     12.4 µs     no difference seen (0.95–1.11)    clients=2 window=16
  */
 import { Command } from 'commander';
-import { SHARE_MIN } from '../../cli/run/other-load.ts';
-import { wrap } from '../../cli/run/run-report.ts';
-import { count } from '../../cli/text/counts.ts';
-import { flagOf, UsageError } from '../../cli/text/option-values.ts';
-import { textTable } from '../../cli/text/table.ts';
+import { count } from '../../common/text/counts.ts';
+import { flagOf, UsageError } from '../../common/text/option-values.ts';
+import { textTable } from '../../common/text/table.ts';
+import { SHARE_MIN } from '../run/other-load.ts';
+import { wrap } from '../run/run-report.ts';
 import { isCoreToCore } from '../sweep/core-to-core.ts';
 import { varyingKnobs } from '../sweep/points.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';

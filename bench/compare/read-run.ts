@@ -1,8 +1,8 @@
 /** Reads and validates the run.json in the folder of a sweep. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { UsageError } from '../../cli/text/option-values.ts';
 import { show } from '../../common/arguments.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { loadWorkloads } from '../sweep/load-workloads.ts';
 import { RUN_FORMAT, type RunFile } from '../sweep/run-file.ts';
 import { pointOf } from '../workloads/workload.ts';

@@ -7,8 +7,8 @@
  *   rows ──▶ distinct points ──▶ trial, trial, trial … ──▶ one result per row
  */
 import hdr from 'hdr-histogram-js';
-import { interruptible } from '../../cli/interrupts.ts';
-import { UsageError } from '../../cli/text/option-values.ts';
+import { interruptible } from '../../common/interrupts.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { sumOfWork, type Work } from '../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report, Result } from '../harness/experiment.ts';
 import { isSelected } from '../harness/experiment.ts';

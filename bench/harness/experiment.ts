@@ -7,7 +7,7 @@
  *       async run({ records }, report) { report.add({ name: '…', … }, { succeeded: …, threads: 2 }); },
  *     };
  */
-import { type Machine, readMachine } from '../../cli/text/machine.ts';
+import { type Machine, readMachine } from '../../common/text/machine.ts';
 import { type Evidence, evidenceOf, type Work } from './evidence.ts';
 
 export type ParameterValue = number | string | boolean | readonly number[] | readonly string[];

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { humanise, textTable } from '../../cli/text/table.ts';
+import { humanise, textTable } from '../../common/text/table.ts';
 import { open } from '../../index.ts';
 import { newHistogram } from '../../shared-memory/histogram.ts';
 import { evidenceOf, watchLog } from './evidence.ts';

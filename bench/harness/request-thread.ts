@@ -2,7 +2,7 @@
  * A worker thread that executes requests and returns an answer for each. It is a
  * `ControlledThread` whose only method is `run`.
  */
-import { ControlledThread, serveControl } from '../../cli/run/controlled-thread.ts';
+import { ControlledThread, serveControl } from '../run/controlled-thread.ts';
 
 /** The worker's side: holds what the thread has opened, and executes requests. */
 export interface RequestHandler<Request, Answer> extends AsyncDisposable {

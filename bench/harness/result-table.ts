@@ -1,5 +1,5 @@
 /** Formats the results of an experiment for the terminal. */
-import { humanise, textTable } from '../../cli/text/table.ts';
+import { humanise, textTable } from '../../common/text/table.ts';
 import type { Evidence } from './evidence.ts';
 import type { ParameterValue, Result } from './experiment.ts';
 

@@ -1,6 +1,6 @@
 /** Computes the model's values, and compares them with the values in the papers. */
 
-import { humanise, textTable } from '../../cli/text/table.ts';
+import { humanise, textTable } from '../../common/text/table.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { csv } from '../sweep/results-csv.ts';
 import { isGiven, type ModelParameters, ORIGINS } from './model/parameters.ts';

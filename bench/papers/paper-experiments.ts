@@ -1,7 +1,7 @@
 /** The registry of the papers' experiments. */
 
-import { UsageError } from '../../cli/text/option-values.ts';
 import { show } from '../../common/arguments.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { corfuExperiments } from './corfu-experiments.ts';
 import type { PaperExperiment } from './paper-experiment.ts';
 import { tangoExperiments } from './tango-experiments.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { UsageError } from '../../cli/text/option-values.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { findExperiment } from '../experiments/experiments.ts';

@@ -8,8 +8,8 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { UsageError } from '../../cli/text/option-values.ts';
-import { textTable } from '../../cli/text/table.ts';
+import { UsageError } from '../../common/text/option-values.ts';
+import { textTable } from '../../common/text/table.ts';
 import type { ExperimentResults } from '../report/experiment-points.ts';
 import { writeReport } from '../report/write-report.ts';
 import { beginRun } from '../sweep/begin-run.ts';

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { unlessMissing } from '../../runtime/journal/disk-folder.ts';
+import { unlessMissing } from '../../runtime/store/disk-folder.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { combine, filtersOf, mainKnob } from './combinations.ts';
 import {

@@ -1,9 +1,9 @@
 /** The header of a report: what was measured, on which machine, and warnings about the results. */
 
-import { SHARE_MIN } from '../../cli/run/other-load.ts';
 import { REPEATS_MIN } from '../compare/ratio.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { paperExperiments } from '../papers/paper-experiments.ts';
+import { SHARE_MIN } from '../run/other-load.ts';
 import { isCoreToCore } from '../sweep/core-to-core.ts';
 import { mergeNotes } from '../sweep/trial-notes.ts';
 import type { ExperimentResults } from './experiment-points.ts';

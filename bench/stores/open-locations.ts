@@ -1,7 +1,7 @@
 /** Checks that a store is installed, and starts the thread, server or folder that its clients connect to. */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { UsageError } from '../../cli/text/option-values.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import type { Point } from '../sweep/trial.ts';
 import type { ObjectLocation } from '../workloads/clients/object-client.ts';
 import { type Durability, wordOf } from '../workloads/knobs.ts';

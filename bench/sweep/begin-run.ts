@@ -1,6 +1,6 @@
 /** Creates the record of a run before anything is measured: the machine, the versions and the plan. */
 import { createRequire } from 'node:module';
-import { readMachine } from '../../cli/text/machine.ts';
+import { readMachine } from '../../common/text/machine.ts';
 import { commitOfSource } from '../harness/source-commit.ts';
 import { measureCoreToCore } from './core-to-core.ts';
 import { RUN_FORMAT, type RunFile, type RunTrial } from './run-file.ts';

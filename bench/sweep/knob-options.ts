@@ -13,7 +13,7 @@ import {
   showBytes,
   UsageError,
   wordOption,
-} from '../../cli/text/option-values.ts';
+} from '../../common/text/option-values.ts';
 import type { KnobDefinition } from '../workloads/workloads.ts';
 import type { KnobValue } from './trial.ts';
 

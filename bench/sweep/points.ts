@@ -1,5 +1,5 @@
 /** Builds the points of a sweep: every valid combination of the knob values. */
-import { UsageError } from '../../cli/text/option-values.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import type { Workload } from '../workloads/workloads.ts';
 import type { KnobLists } from './knob-options.ts';
 import type { Point } from './trial.ts';

@@ -12,8 +12,8 @@
 import { access, constants, mkdir, readdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeFromCompressedBase64 } from 'hdr-histogram-js';
-import { UsageError } from '../../cli/text/option-values.ts';
-import { makeFolder } from '../../runtime/journal/disk-folder.ts';
+import { UsageError } from '../../common/text/option-values.ts';
+import { makeFolder } from '../../runtime/store/disk-folder.ts';
 import { resultsCsv, timelineCsv } from './results-csv.ts';
 import type { RunFile } from './run-file.ts';
 import type { PlannedTrial } from './trial-order.ts';

@@ -2,7 +2,7 @@
  * The format of a sweep's `run.json`. It contains everything except the histograms, which have their own
  * files.
  */
-import type { Machine } from '../../cli/text/machine.ts';
+import type { Machine } from '../../common/text/machine.ts';
 import type { Point, TrialResult } from './trial.ts';
 
 export const RUN_FORMAT = 1;

@@ -2,7 +2,7 @@
 import { extname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { UsageError } from '../../cli/text/option-values.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { syntheticRun } from '../report/testing/synthetic-runs.ts';
 import { parseKnob } from './knob-options.ts';
 import { combineKnobs, labelOf, POINTS_MAX, varyingKnobs } from './points.ts';

@@ -8,8 +8,8 @@ import {
   integerOption,
   numberOption,
   UsageError,
-} from '../../cli/text/option-values.ts';
-import { textTable } from '../../cli/text/table.ts';
+} from '../../common/text/option-values.ts';
+import { textTable } from '../../common/text/table.ts';
 import type { Workload } from '../workloads/workloads.ts';
 import { DEFAULT_TRIALS, QUICK_TRIALS } from './default-trials.ts';
 import { addKnobs, type KnobLists } from './knob-options.ts';

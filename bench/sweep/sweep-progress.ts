@@ -4,7 +4,7 @@
  *
  *   trial 7 of 40, 1 min 12 s left: clients=2 window=16, repeat 1
  */
-import { Progress, type ProgressStream } from '../../cli/run/progress.ts';
+import { Progress, type ProgressStream } from '../../common/text/progress.ts';
 
 export class SweepProgress implements Disposable {
   readonly #stream: ProgressStream;

@@ -1,9 +1,9 @@
 /** The text that a sweep prints to standard output before it starts and after it finishes. */
 
-import { SHARE_MIN } from '../../cli/run/other-load.ts';
-import { count } from '../../cli/text/counts.ts';
-import { describeMachine } from '../../cli/text/machine.ts';
+import { count } from '../../common/text/counts.ts';
+import { describeMachine } from '../../common/text/machine.ts';
 import { listParameters } from '../harness/result-table.ts';
+import { SHARE_MIN } from '../run/other-load.ts';
 import { isCoreToCore } from './core-to-core.ts';
 import { varyingKnobs } from './points.ts';
 import type { RunFile } from './run-file.ts';

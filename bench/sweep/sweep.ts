@@ -4,8 +4,8 @@
  *   points × repeats ──▶ shuffle ──▶ trial, trial, trial … ──▶ table
  *                                      └──▶ results.csv, run.json, histograms/ ──▶ report.html
  */
-import { interruptible } from '../../cli/interrupts.ts';
-import type { ProgressStream } from '../../cli/run/progress.ts';
+import { interruptible } from '../../common/interrupts.ts';
+import type { ProgressStream } from '../../common/text/progress.ts';
 import type { writeReport } from '../report/write-report.ts';
 import { beginRun, type GrowingRun, type RunPlan } from './begin-run.ts';
 import { labelOf, varyingKnobs } from './points.ts';

@@ -2,7 +2,7 @@
  * Chooses the order of the trials. The speed of a machine drifts, so each repeat runs every point once, in
  * its own random order. Slow drift then affects all points equally.
  */
-import { Random } from '../../actors/testing/simulation/random.ts';
+import { Random } from '../../actors/simulation/random.ts';
 
 export interface PlannedTrial {
   /** The index of the point. */

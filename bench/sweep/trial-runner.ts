@@ -8,7 +8,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { OtherLoad } from '../../cli/run/other-load.ts';
+import { OtherLoad } from '../run/other-load.ts';
 import { ScratchFolders } from './scratch-folders.ts';
 import type { Trial, TrialResult } from './trial.ts';
 import type { TrialReply, TrialRequest } from './trial-process.ts';

@@ -1,6 +1,7 @@
 /** The clients of a trial. They warm up and run the measured load together. */
-import { processMs } from '../../cli/run/service-gaps.ts';
+
 import type { RunningLoad } from '../define-workload.ts';
+import { processMs } from '../run/service-gaps.ts';
 import type { Trial } from '../sweep/trial.ts';
 import type { ClientHost } from './client-host.ts';
 import type { LoadAnswer, LoadRequest } from './client-worker.ts';

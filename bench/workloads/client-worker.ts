@@ -4,9 +4,9 @@
  *   open ──▶ load, load … ──▶ close
  */
 import { parentPort } from 'node:worker_threads';
-import { processMs } from '../../cli/run/service-gaps.ts';
 import type { OpenOptions, Tango, TangoHandle } from '../../index.ts';
 import type { Client } from '../define-workload.ts';
+import { processMs } from '../run/service-gaps.ts';
 import { type Counts, difference, statsOf } from './evidence.ts';
 import { watchFailures } from './failed-calls.ts';
 import { isBlocking, paceOf, type RateShare, runLoad } from './load.ts';

@@ -7,15 +7,15 @@
 import { setTimeout } from 'node:timers/promises';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { rebuildOf } from '../../actors/next-projection.ts';
+import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
+import type { RunningLoad } from '../define-workload.ts';
 import {
   describeShortChain,
   latestProjection,
   unitAloneOnItsThread,
   untilRecovered,
-} from '../../cli/run/log-health.ts';
-import { processMs } from '../../cli/run/service-gaps.ts';
-import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import type { RunningLoad } from '../define-workload.ts';
+} from '../run/log-health.ts';
+import { processMs } from '../run/service-gaps.ts';
 
 /**
  * What to kill. With `handover`, a new sequencer takes over and no thread dies. With `none`, nothing

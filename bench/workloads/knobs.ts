@@ -1,5 +1,5 @@
 /** The knobs that several workloads share, and functions to define, read and validate knobs. */
-import { UsageError } from '../../cli/text/option-values.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import type { Knob, KnobSpecs, StandardKnobs, WorkloadDefinition } from '../define-workload.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 

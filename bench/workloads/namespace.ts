@@ -3,7 +3,7 @@
  * in a ZooKeeper server.
  */
 import { MessageChannel } from 'node:worker_threads';
-import { processMs } from '../../cli/run/service-gaps.ts';
+import { processMs } from '../run/service-gaps.ts';
 import { NODE_CALLS, type NodeAccess, nodeOf } from '../stores/node-calls.ts';
 import { type NodeLocation, type NodeTask, openNodes, READS } from './clients/node-client.ts';
 import { choice, range } from './knobs.ts';

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { freemem } from 'node:os';
 import { join } from 'node:path';
-import { UsageError } from '../../cli/text/option-values.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import { MIB } from '../harness/bench-log.ts';
 

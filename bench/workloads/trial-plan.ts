@@ -1,6 +1,6 @@
 /** Combines the knobs of a point and the settings of its workload into the plan of a trial. */
-import { hint } from '../../cli/commands.ts';
-import { UsageError } from '../../cli/text/option-values.ts';
+import { hint } from '../../common/arguments.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { checkOpenOptions } from '../../runtime/options/open-options.ts';
 import type { KnobValues, WorkloadDefinition } from '../define-workload.ts';
 import type { Point } from '../sweep/trial.ts';

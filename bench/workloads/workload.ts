@@ -1,6 +1,6 @@
 /** Turns a `WorkloadDefinition` into the `Workload` that sweeps and experiments run. */
 import { extname } from 'node:path';
-import { UsageError } from '../../cli/text/option-values.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import type { KnobSpecs, WorkloadDefinition } from '../define-workload.ts';
 import type { KnobValue, Point, Trial, TrialResult } from '../sweep/trial.ts';
 import { checkKnobs, type KnobDefinition, knobsOf } from './knobs.ts';

@@ -1,22 +1,18 @@
 /** `tangolog backup`: copies a store, whether it is open or not, into a new store. */
 import { join, resolve } from 'node:path';
-import { type Ownership, ownershipOfCopy } from '../../runtime/journal/file-ownership.ts';
-import type { JournalFile } from '../../runtime/journal/journal-folder.ts';
-import type { JournalContents } from '../../runtime/journal/journal-reader.ts';
-import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
-import {
-  acquireDirectory,
-  directoryError,
-  hasStore,
-} from '../../runtime/journal/store-directory.ts';
+import type { ReportProgress } from '../../common/text/delayed-progress.ts';
+import { reportReads } from '../../runtime/read-only-log.ts';
+import { type Ownership, ownershipOfCopy } from '../../runtime/store/file-ownership.ts';
+import type { JournalFile } from '../../runtime/store/journal-folder.ts';
+import type { JournalContents } from '../../runtime/store/journal-reader.ts';
+import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
+import { acquireDirectory, directoryError, hasStore } from '../../runtime/store/store-directory.ts';
 import {
   installStore,
   NEW_NAME,
   removeTemporaryStore,
   STORE_NAME,
-} from '../../runtime/journal/store-file.ts';
-import type { ReportProgress } from '../text/delayed-progress.ts';
-import { reportReads } from './read-only-log.ts';
+} from '../../runtime/store/store-file.ts';
 
 /**
  * Writes a backup of the store in `directory` to the directory `to`, and resolves to a description of

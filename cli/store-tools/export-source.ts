@@ -3,7 +3,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { pipeline, type Readable } from 'node:stream';
 import { constants, createGunzip } from 'node:zlib';
 import { TangoError } from '../../common/tango-error.ts';
-import { UsageError } from '../text/option-values.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { reasonOf } from './export-target.ts';
 
 /** The first bytes of every gzip stream. */

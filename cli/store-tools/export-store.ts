@@ -1,14 +1,19 @@
 /** Exports the objects of a store, except its locks, as JSON lines (docs/reference/format.md#exports). */
 import { TangoError } from '../../common/tango-error.ts';
-import { type ReadOnlyStore, writeTemporaryCopy } from '../../runtime/journal/read-only-store.ts';
-import { limitOf } from '../../runtime/journal/store-shape.ts';
+import { count } from '../../common/text/counts.ts';
+import type { ReportProgress } from '../../common/text/delayed-progress.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
+import {
+  isDamage,
+  type UseStore,
+  withReadOnlyStore,
+  withStoreFile,
+} from '../../runtime/read-only-log.ts';
 import type { SharedLog } from '../../runtime/shared-log.ts';
+import { type ReadOnlyStore, writeTemporaryCopy } from '../../runtime/store/read-only-store.ts';
+import { limitOf } from '../../runtime/store/store-shape.ts';
 import { exportLines } from '../../tango-objects/export/export-lines.ts';
 import { isHidden, isLockTable } from '../../tango-objects/monitoring/object-info.ts';
-import { count } from '../text/counts.ts';
-import type { ReportProgress } from '../text/delayed-progress.ts';
-import { isDamage, type UseStore, withReadOnlyStore, withStoreFile } from './read-only-log.ts';
 
 /** The number of characters to buffer for each write. */
 const CHUNK_LENGTH = 64 * 1024;

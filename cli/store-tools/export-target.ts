@@ -5,17 +5,17 @@ import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
-import { retryWhileBusy } from '../../runtime/journal/busy-files.ts';
-import { DiskFolder } from '../../runtime/journal/disk-folder.ts';
+import { SIGNALS } from '../../common/interrupts.ts';
+import { UsageError } from '../../common/text/option-values.ts';
+import { retryWhileBusy } from '../../runtime/store/busy-files.ts';
+import { DiskFolder } from '../../runtime/store/disk-folder.ts';
 import {
   copyOwnership,
   type Ownership,
   ownershipOfCopy,
   PRIVATE_MODE,
-} from '../../runtime/journal/file-ownership.ts';
-import { STORE_NAME } from '../../runtime/journal/store-file.ts';
-import { SIGNALS } from '../interrupts.ts';
-import { UsageError } from '../text/option-values.ts';
+} from '../../runtime/store/file-ownership.ts';
+import { STORE_NAME } from '../../runtime/store/store-file.ts';
 import { isWithin, realPathOf } from './folder-paths.ts';
 
 type Write = (piece: string | Uint8Array) => Promise<void>;

@@ -4,8 +4,6 @@ import * as assert from 'uvu/assert';
 import * as library from '../../index.ts';
 import { BASE_FIELDS, FORMAT as ETCD_FORMAT } from '../../runtime/cluster/etcd/log-keys.ts';
 import { SURVIVORS_FIELDS } from '../../runtime/cluster/gateway.ts';
-import { Absent, EARLIER } from '../../runtime/journal/batch.ts';
-import { FORMAT } from '../../runtime/journal/store-shape.ts';
 import { INDEX_FIELDS, SECTION_FIELDS } from '../../runtime/objects/base/checkpoint-index.ts';
 import { isTable, StateReader } from '../../runtime/objects/base/object-state.ts';
 import { type ObjectType, typeNameOf } from '../../runtime/objects/base/object-type.ts';
@@ -17,6 +15,8 @@ import { DIRECTORY_FIELDS } from '../../runtime/objects/hosting/directory.ts';
 import { decodeRecord, OtherMark, RECORD_VERSION } from '../../runtime/objects/records/record.ts';
 import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { BYTE_CLASSES, SHORT_ARRAY } from '../../runtime/objects/values/value-format.ts';
+import { Absent, EARLIER } from '../../runtime/store/batch.ts';
+import { FORMAT } from '../../runtime/store/store-shape.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { ThreadFlag } from '../../tango-objects/jobs/job-operation.ts';
 import {

@@ -15,7 +15,7 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FORMAT } from '../../runtime/journal/store-shape.ts';
+import { FORMAT } from '../../runtime/store/store-shape.ts';
 import { TangoRegister } from '../../tango-objects/register/tango-register.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { digestsIn, formatIn } from '../../tango-objects/testing/disk/refused-opens.ts';

@@ -4,14 +4,16 @@ import { dirname, join, resolve } from 'node:path';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { retryWhileBusy } from '../../runtime/journal/busy-files.ts';
-import { lockDirectory, noSpaceError } from '../../runtime/journal/directory-lock.ts';
-import { DiskFolder, makeFolder } from '../../runtime/journal/disk-folder.ts';
-import { isFull } from '../../runtime/journal/journal-folder.ts';
-import { directoryError, hasStore } from '../../runtime/journal/store-directory.ts';
-import { STORE_NAME } from '../../runtime/journal/store-file.ts';
+import { count } from '../../common/text/counts.ts';
+import type { ReportProgress } from '../../common/text/delayed-progress.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
+import { retryWhileBusy } from '../../runtime/store/busy-files.ts';
+import { lockDirectory, noSpaceError } from '../../runtime/store/directory-lock.ts';
+import { DiskFolder, makeFolder } from '../../runtime/store/disk-folder.ts';
+import { isFull } from '../../runtime/store/journal-folder.ts';
+import { directoryError, hasStore } from '../../runtime/store/store-directory.ts';
+import { STORE_NAME } from '../../runtime/store/store-file.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import {
   EXPIRED,
@@ -24,8 +26,6 @@ import { ExportMarks, isMark } from '../../tango-objects/export/export-marks.ts'
 import { InvalidJsonError, parseLine } from '../../tango-objects/export/json-lines.ts';
 import { findWrongUnit } from '../../tango-objects/export/time-units.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
-import { count } from '../text/counts.ts';
-import type { ReportProgress } from '../text/delayed-progress.ts';
 import { unzipped } from './export-source.ts';
 import { textLines } from './text-lines.ts';
 

@@ -1,19 +1,19 @@
 /** `tangolog inspect`: reports a store's contents, as data and as text. */
 
-import type { DirectoryHolder } from '../../runtime/journal/directory-holder.ts';
-import { holderOf } from '../../runtime/journal/directory-lock.ts';
-import { listProcesses, type ProcessStats, statsOf } from '../../runtime/journal/process-files.ts';
-import { limitOf, type StoreShape } from '../../runtime/journal/store-shape.ts';
+import { count, grouped } from '../../common/text/counts.ts';
+import type { ReportProgress } from '../../common/text/delayed-progress.ts';
+import { showBytes } from '../../common/text/option-values.ts';
+import { textTable } from '../../common/text/table.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
+import { withReadOnlyStore } from '../../runtime/read-only-log.ts';
+import type { DirectoryHolder } from '../../runtime/store/directory-holder.ts';
+import { holderOf } from '../../runtime/store/directory-lock.ts';
+import { listProcesses, type ProcessStats, statsOf } from '../../runtime/store/process-files.ts';
+import { limitOf, type StoreShape } from '../../runtime/store/store-shape.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isHidden } from '../../tango-objects/monitoring/object-info.ts';
 import { TangoRegister } from '../../tango-objects/register/tango-register.ts';
 import { progressOf, type UpgradeProgress } from '../../tango-objects/upgrades/upgrade.ts';
-import { count, grouped } from '../text/counts.ts';
-import type { ReportProgress } from '../text/delayed-progress.ts';
-import { showBytes } from '../text/option-values.ts';
-import { textTable } from '../text/table.ts';
-import { withReadOnlyStore } from './read-only-log.ts';
 
 export interface StoreReport {
   readonly directory: string;

@@ -9,13 +9,13 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type OpenOptions, open } from '../../index.ts';
+import { withReadOnlyStore } from '../../runtime/read-only-log.ts';
 import { amount, inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { backUpStore } from './backup-store.ts';
 import { exportStore } from './export-store.ts';
 import { describeStore, inspectStore } from './inspect-store.ts';
-import { withReadOnlyStore } from './read-only-log.ts';
 import { verifyStore } from './verify-store.ts';
 
 const WRITER = fileURLToPath(

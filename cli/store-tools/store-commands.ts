@@ -1,12 +1,12 @@
 /** The commands for stores on disk, such as `tangolog inspect`: options, output and exit codes. */
 import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
+import { interruptible, SIGNALS } from '../../common/interrupts.ts';
 import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
+import { count } from '../../common/text/counts.ts';
+import { type ReportProgress, withProgress } from '../../common/text/delayed-progress.ts';
+import { bytesOption, UsageError } from '../../common/text/option-values.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
-import { interruptible, SIGNALS } from '../interrupts.ts';
-import { count } from '../text/counts.ts';
-import { type ReportProgress, withProgress } from '../text/delayed-progress.ts';
-import { bytesOption, UsageError } from '../text/option-values.ts';
 import type { Exported } from './export-store.ts';
 
 const DIRECTORY_HELP = 'directory of a store, as given to open({ directory })';

@@ -2,10 +2,10 @@
 import { createInterface, type Key } from 'node:readline';
 import { type REPLServer, start } from 'node:repl';
 import { PassThrough } from 'node:stream';
+import { interruptible, SIGNALS } from '../../common/interrupts.ts';
 // Use the package's bundle, from which the application's custom classes import their base class.
 import { open } from '../../index.ts';
-import { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
-import { interruptible, SIGNALS } from '../interrupts.ts';
+import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 
 /** Without `useGlobal`, the REPL has its own `Map` and `Date`, which fail tangolog's `instanceof` tests. */
 const REPL_OPTIONS = { useGlobal: true, ignoreUndefined: true };

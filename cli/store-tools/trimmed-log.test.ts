@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { checkExistingStore } from '../../bench/run/money/existing-store.ts';
 import { open } from '../../tango-objects/tango.ts';
-import { checkExistingStore } from '../run/money/existing-store.ts';
 import { exportStore } from './export-store.ts';
 import { inspectStore } from './inspect-store.ts';
 

@@ -3,13 +3,13 @@
  * reads every element. Objects of custom classes are not replayed, because their code is not available.
  */
 
-import type { ReadOnlyStore } from '../../runtime/journal/read-only-store.ts';
+import { count } from '../../common/text/counts.ts';
+import type { ReportProgress } from '../../common/text/delayed-progress.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
+import { withReadOnlyStore } from '../../runtime/read-only-log.ts';
+import type { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isHidden } from '../../tango-objects/monitoring/object-info.ts';
-import { count } from '../text/counts.ts';
-import type { ReportProgress } from '../text/delayed-progress.ts';
-import { withReadOnlyStore } from './read-only-log.ts';
 
 /** How many elements are checked between two progress reports. */
 const ELEMENTS_PER_REPORT = 1024;

@@ -1,8 +1,8 @@
 /** Reads a dashboard's statistics from its event stream, which sends one event per second. */
 import { get, type IncomingMessage } from 'node:http';
 import { show } from '../../common/arguments.ts';
+import { UsageError } from '../../common/text/option-values.ts';
 import { type DashboardStats, STATS_FORMAT } from '../../runtime/dashboard/dashboard-stats.ts';
-import { UsageError } from '../text/option-values.ts';
 
 const RESPONSE_MS_MAX = 10_000;
 const EVENT_CHARACTERS_MAX = 1024 * 1024;

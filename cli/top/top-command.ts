@@ -1,8 +1,8 @@
 /** `tangolog top URL`: shows the dashboard of a running log in a terminal. */
 import { Command } from 'commander';
+import { interruptible, SIGNALS } from '../../common/interrupts.ts';
+import type { ProgressStream } from '../../common/text/progress.ts';
 import type { DashboardStats } from '../../runtime/dashboard/dashboard-stats.ts';
-import { interruptible, SIGNALS } from '../interrupts.ts';
-import type { ProgressStream } from '../run/progress.ts';
 import { screen, WIDTH } from './screen.ts';
 import { statsUrl, streamStats } from './stats-stream.ts';
 

@@ -12,7 +12,6 @@ import { assert } from '../../shared-memory/assert.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
-import type { DiskStore, Recovered } from '../journal/disk-store.ts';
 import {
   flushBeforeDetach,
   rejectAppendsAndCheckFlushed,
@@ -27,6 +26,7 @@ import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import { diskStats } from '../stats/tango-stats.ts';
+import type { DiskStore, Recovered } from '../store/disk-store.ts';
 import type {
   Backend,
   BackendClient,
@@ -41,7 +41,7 @@ import { ReadOnlyBackend } from './read-only-backend.ts';
 
 /** Locks the directory, and returns the backend for the store in it. Creates the directory if necessary. */
 export async function openDisk(directory: string, given: OpenOptions): Promise<Backend> {
-  const { DiskStore } = await import('../journal/disk-store.ts');
+  const { DiskStore } = await import('../store/disk-store.ts');
   const store = await DiskStore.open(directory, given);
   return closeOnError(store, () => new DiskBackend(store, store.optionsFor(given)));
 }
@@ -57,8 +57,8 @@ export async function openDiskToMigrate(
   needsMigration: () => boolean,
 ): Promise<Backend | undefined> {
   const [{ DiskStore }, { lockClosedStore }] = await Promise.all([
-    import('../journal/disk-store.ts'),
-    import('../journal/migration-lock.ts'),
+    import('../store/disk-store.ts'),
+    import('../store/migration-lock.ts'),
   ]);
   const waiting = { waits: processes === true, signal: asSignal(given.signal) };
   const locked = await lockClosedStore(directory, needsMigration, waiting);

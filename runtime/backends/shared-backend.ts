@@ -9,10 +9,6 @@ import { DISK_FAILED, DISK_FULL, STORE_REPLACED } from '../../actors/sequencer.t
 import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
-import type { DirectoryLock } from '../journal/directory-lock.ts';
-import type { Recovered } from '../journal/disk-store.ts';
-import { isFull } from '../journal/journal-folder.ts';
-import type { ProcessStats } from '../journal/process-files.ts';
 import { unflushedChangesError } from '../log/disk-error.ts';
 import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
@@ -21,6 +17,10 @@ import type { OpenOptions } from '../options/open-options.ts';
 import type { SharedStore } from '../processes/shared-store.ts';
 import type { SharedStoreLocation } from '../processes/store-access.ts';
 import type { StoreGateway } from '../processes/store-gateway.ts';
+import type { DirectoryLock } from '../store/directory-lock.ts';
+import type { Recovered } from '../store/disk-store.ts';
+import { isFull } from '../store/journal-folder.ts';
+import type { ProcessStats } from '../store/process-files.ts';
 import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
 import { closeOnError, DiskBackendClient } from './disk-backend.ts';
 import { MemoryBackend } from './memory-backend.ts';
@@ -75,7 +75,7 @@ class SharedDiskBackend extends MemoryBackend {
   }
 
   override async beginMigration(): Promise<OpenOptions> {
-    const { lockOpenStore } = await import('../journal/migration-lock.ts');
+    const { lockOpenStore } = await import('../store/migration-lock.ts');
     const { directory, process } = this.#location;
     this.#migrationLock = (await lockOpenStore(directory, process)).lock;
     return super.beginMigration();
@@ -97,7 +97,7 @@ class SharedDiskBackend extends MemoryBackend {
     const { sequencer } = this.memory;
     let reason = sequencer.rejectReason();
     const failure = await this.#store.close(this.memory);
-    const { StoreReplaced } = await import('../journal/journal-writer.ts');
+    const { StoreReplaced } = await import('../store/journal-writer.ts');
     if (failure instanceof StoreReplaced) reason = STORE_REPLACED;
     await this.#migrationLock?.release();
     if (this.#log === undefined || !this.#acknowledgesEarly) return;
@@ -130,7 +130,7 @@ export async function connectToSharedDisk(
   const [{ openStoreAccess }, { StoreGateway }, { statsOf }] = await Promise.all([
     import('../processes/store-access.ts'),
     import('../processes/store-gateway.ts'),
-    import('../journal/process-files.ts'),
+    import('../store/process-files.ts'),
   ]);
   const access = await openStoreAccess(sharedStore);
   const linkOptions: BackendClient['linkOptions'] = {

@@ -4,11 +4,11 @@
 import { footprintMax, type LogMemory, limitOf, unitSizesFor } from '../../actors/log-memory.ts';
 import { invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { sharedDiskFile } from '../journal/disk-folder.ts';
-import { STORE_NAME } from '../journal/store-file.ts';
-import { readHeader } from '../journal/store-shape.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
+import { sharedDiskFile } from '../store/disk-folder.ts';
+import { STORE_NAME } from '../store/store-file.ts';
+import { readHeader } from '../store/store-shape.ts';
 
 /**
  * The share of positions that a migrated log may use. The rest is reserved for the checkpoint that allows a

@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import type { InlineSync } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { DiskFolder, type FileCheck, type FileIdentity, fileCheck } from './disk-folder.ts';
-import { isFailedSync, type JournalFolder } from './journal-folder.ts';
+import { DiskFolder, type FileCheck, type FileIdentity, fileCheck } from '../store/disk-folder.ts';
+import { isFailedSync, type JournalFolder } from '../store/journal-folder.ts';
+import { JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
+import { LogBatches } from '../store/log-batches.ts';
+import { openStore, STORE_NAME, type StoreFile } from '../store/store-file.ts';
 import { JournalStep } from './journal-step.ts';
-import { JournalWriter, StoreReplaced } from './journal-writer.ts';
-import { LogBatches } from './log-batches.ts';
-import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
 
 /** The location of an open log's store. */
 export interface StoreLocation {

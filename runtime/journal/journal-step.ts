@@ -8,13 +8,13 @@ import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
-import type { FileCheck } from './disk-folder.ts';
-import { nextWindow } from './grant-windows.ts';
-import { GrowthLimit } from './growth-limit.ts';
-import { HeaderMarks } from './header-marks.ts';
-import { type JournalWriter, StoreReplaced } from './journal-writer.ts';
-import type { LogBatches } from './log-batches.ts';
-import { shrinkStep } from './shrinking.ts';
+import type { FileCheck } from '../store/disk-folder.ts';
+import { nextWindow } from '../store/grant-windows.ts';
+import { GrowthLimit } from '../store/growth-limit.ts';
+import { HeaderMarks } from '../store/header-marks.ts';
+import { type JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
+import type { LogBatches } from '../store/log-batches.ts';
+import { shrinkStep } from '../store/shrinking.ts';
 
 /** The minimum interval between two writes of the file's durable mark. Each adds a block to the next sync. */
 const MARK_MS = 50;

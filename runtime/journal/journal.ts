@@ -18,16 +18,16 @@ import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition } from '../log/chain.ts';
 import { Deferred } from '../log/deferred.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { beginAppends, checkOverwrites } from './begin-appends.ts';
-import type { FileCheck } from './disk-folder.ts';
-import { isFailedSync, isFull, type JournalFolder } from './journal-folder.ts';
-import { JournalReader } from './journal-reader.ts';
+import { beginAppends, checkOverwrites } from '../store/begin-appends.ts';
+import type { FileCheck } from '../store/disk-folder.ts';
+import { isFailedSync, isFull, type JournalFolder } from '../store/journal-folder.ts';
+import { JournalReader } from '../store/journal-reader.ts';
+import { JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
+import { LogBatches } from '../store/log-batches.ts';
+import { isWorthShrinking, ShrinkSchedule } from '../store/shrinking.ts';
+import { openStore, STORE_NAME, type StoreFile } from '../store/store-file.ts';
+import { evict } from '../store/window.ts';
 import { JournalStep } from './journal-step.ts';
-import { JournalWriter, StoreReplaced } from './journal-writer.ts';
-import { LogBatches } from './log-batches.ts';
-import { isWorthShrinking, ShrinkSchedule } from './shrinking.ts';
-import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
-import { evict } from './window.ts';
 
 /** Timer ids are negative, to distinguish them from the log client's timers. */
 const TIMER_STEP = -1;

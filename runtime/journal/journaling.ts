@@ -8,9 +8,9 @@ import type { Flight } from '../../shared-memory/flight.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes } from '../log/client-options.ts';
 import { clientOn } from '../log/thread-client.ts';
-import { DiskFolder, type FileIdentity, fileCheck } from './disk-folder.ts';
+import { DiskFolder, type FileIdentity, fileCheck } from '../store/disk-folder.ts';
+import { STORE_NAME } from '../store/store-file.ts';
 import { Journal } from './journal.ts';
-import { STORE_NAME } from './store-file.ts';
 
 interface JournalThread {
   readonly thread: ThreadIndex;

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Flight } from '../../shared-memory/flight.ts';
-import { smallLog } from '../testing/simulation/small-log.ts';
+import { smallLog } from '../simulation/small-log.ts';
 import { DEFAULT_TIMES } from './client-options.ts';
 import { clientOn } from './thread-client.ts';
 

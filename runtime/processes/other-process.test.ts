@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { monotonicMs } from '../../shared-memory/real-time.ts';
-import { ProcessFile, rosterOn } from '../journal/process-files.ts';
+import { ProcessFile, rosterOn } from '../store/process-files.ts';
 import { OtherProcess } from './other-process.ts';
 
 const NUMBER = 7;

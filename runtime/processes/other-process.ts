@@ -7,8 +7,8 @@ import {
   HEARTBEAT_MS_MAX,
   ProcessFile,
   type ProcessRecord,
-} from '../journal/process-files.ts';
-import type { LeaseState, ProcessRoster } from '../journal/process-roster.ts';
+} from '../store/process-files.ts';
+import type { LeaseState, ProcessRoster } from '../store/process-roster.ts';
 
 /** How long a live process that publishes no record prevents the reuse of segments. */
 const SILENT_MS_MAX = 10_000;

@@ -20,19 +20,19 @@ import { assert } from '../../shared-memory/assert.ts';
 import type { LivenessReport, ProcessTable } from '../../shared-memory/process-table.ts';
 import { monotonicMs, setInterval } from '../../shared-memory/real-time.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
-import { isSameFile } from '../journal/disk-folder.ts';
+import type { LogAccess } from '../log/log-access.ts';
+import { SessionSurvey } from '../recovery/session-survey.ts';
+import { isSameFile } from '../store/disk-folder.ts';
 import {
   HEARTBEAT_MS_MAX,
   ProcessFile,
   type ProcessRecord,
   rosterOn,
-} from '../journal/process-files.ts';
-import type { ProcessRoster } from '../journal/process-roster.ts';
-import { succeeds } from '../journal/side-files.ts';
-import { STORE_NAME } from '../journal/store-file.ts';
-import { replacedError } from '../journal/store-lock.ts';
-import type { LogAccess } from '../log/log-access.ts';
-import { SessionSurvey } from '../recovery/session-survey.ts';
+} from '../store/process-files.ts';
+import type { ProcessRoster } from '../store/process-roster.ts';
+import { succeeds } from '../store/side-files.ts';
+import { STORE_NAME } from '../store/store-file.ts';
+import { replacedError } from '../store/store-lock.ts';
 import { OtherProcess } from './other-process.ts';
 import type { SharedStoreLocation } from './store-access.ts';
 

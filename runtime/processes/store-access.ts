@@ -5,20 +5,20 @@ import { join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { nap } from '../../shared-memory/idle.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
-import { diskFileOn, type FileCheck, fileCheck } from '../journal/disk-folder.ts';
+import { diskFileOn, type FileCheck, fileCheck } from '../store/disk-folder.ts';
 import {
   listProcesses,
   type ProcessRecord,
   readProcesses,
   rosterOn,
-} from '../journal/process-files.ts';
-import type { ProcessRoster } from '../journal/process-roster.ts';
-import { succeeds } from '../journal/side-files.ts';
-import { directoryError } from '../journal/store-directory.ts';
-import { STORE_NAME, type StoreFile } from '../journal/store-file.ts';
-import { lockShared, openWriteLock, replacedError, type WriteLock } from '../journal/store-lock.ts';
-import { readHeader } from '../journal/store-shape.ts';
-import { unlockAndClose } from '../journal/system-lock.ts';
+} from '../store/process-files.ts';
+import type { ProcessRoster } from '../store/process-roster.ts';
+import { succeeds } from '../store/side-files.ts';
+import { directoryError } from '../store/store-directory.ts';
+import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
+import { lockShared, openWriteLock, replacedError, type WriteLock } from '../store/store-lock.ts';
+import { readHeader } from '../store/store-shape.ts';
+import { unlockAndClose } from '../store/system-lock.ts';
 
 const ZEROS = new Uint8Array(16 * 1024);
 

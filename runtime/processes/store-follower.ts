@@ -20,17 +20,17 @@ import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import { streamOfHeader } from '../../shared-memory/stream-header.ts';
 import { WAKE_ON_LOG, WAKE_STREAM_BITS } from '../../shared-memory/view-table.ts';
 import { joinWords, WORD_BYTES } from '../../shared-memory/words.ts';
+import type { LogClient } from '../log/log-client.ts';
+import type { Position } from '../log/log-entry.ts';
+import { DIRECTORY_ID } from '../objects/base/checkpoint-index.ts';
 import {
   BATCH_HEADER_BYTES,
   type BatchReader,
   type FoundBatch,
   type RecordVisitor,
-} from '../journal/batch.ts';
-import type { BatchCursor, BatchVisitor } from '../journal/batch-cursor.ts';
-import { StoreReplaced } from '../journal/journal-writer.ts';
-import type { LogClient } from '../log/log-client.ts';
-import type { Position } from '../log/log-entry.ts';
-import { DIRECTORY_ID } from '../objects/base/checkpoint-index.ts';
+} from '../store/batch.ts';
+import type { BatchCursor, BatchVisitor } from '../store/batch-cursor.ts';
+import { StoreReplaced } from '../store/journal-writer.ts';
 
 /** A cursor that is this many positions behind the tail skips the batches that other threads have applied. */
 const JUMP_POSITIONS_MIN = 8;

@@ -8,10 +8,10 @@
  * since this process joined the store.
  */
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
-import { HeaderMarks, Mark, writeMark } from '../journal/header-marks.ts';
-import { isFailedSync } from '../journal/journal-folder.ts';
-import { StoreReplaced } from '../journal/journal-writer.ts';
-import type { StoreFile } from '../journal/store-file.ts';
+import { HeaderMarks, Mark, writeMark } from '../store/header-marks.ts';
+import { isFailedSync } from '../store/journal-folder.ts';
+import { StoreReplaced } from '../store/journal-writer.ts';
+import type { StoreFile } from '../store/store-file.ts';
 
 export class StoreHealth {
   readonly #store: StoreFile;

@@ -13,13 +13,13 @@ import { Message, MessageType, type RequestHead } from '../../actors/message.ts'
 import { DISK_FAILED, JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import { evict } from '../journal/window.ts';
 import { dropFromUnits } from '../log/chain.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { OVERSHOOT } from '../objects/checkpoints/backpressure.ts';
 import { PendingTrims } from '../recovery/pending-trims.ts';
 import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
+import { evict } from '../store/window.ts';
 import type { StoreAccess } from './store-access.ts';
 import type { StoreGateway } from './store-gateway.ts';
 import { StoreSpace } from './store-space.ts';

@@ -12,21 +12,21 @@ import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
-import { Absent } from '../journal/batch.ts';
-import { BatchCursor, NO_VISITOR } from '../journal/batch-cursor.ts';
-import { checkOverwrites } from '../journal/begin-appends.ts';
-import { isFailedSync, isFull } from '../journal/journal-folder.ts';
+import { Absent } from '../store/batch.ts';
+import { BatchCursor, NO_VISITOR } from '../store/batch-cursor.ts';
+import { checkOverwrites } from '../store/begin-appends.ts';
+import { isFailedSync, isFull } from '../store/journal-folder.ts';
 import {
   contentsOf,
   damagedError,
   type JournalContents,
   rewriteUnsynced,
-} from '../journal/journal-reader.ts';
-import { PROCESS_MAX } from '../journal/process-roster.ts';
-import { copiesIn, segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
-import { segmentOffset } from '../journal/segments.ts';
-import { STORE_NAME, type StoreFile } from '../journal/store-file.ts';
-import { upgradeFormat } from '../journal/store-shape.ts';
+} from '../store/journal-reader.ts';
+import { PROCESS_MAX } from '../store/process-roster.ts';
+import { copiesIn, segmentsFrom, withoutOriginals } from '../store/segment-list.ts';
+import { segmentOffset } from '../store/segments.ts';
+import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
+import { upgradeFormat } from '../store/store-shape.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreWriter } from './store-writer.ts';
 

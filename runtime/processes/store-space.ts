@@ -4,10 +4,10 @@
  * more the store can hold.
  */
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
-import { GrowthLimit } from '../journal/growth-limit.ts';
-import { type JournalWriter, StoreReplaced } from '../journal/journal-writer.ts';
-import { ShrinkSchedule } from '../journal/shrinking.ts';
 import type { LogClient } from '../log/log-client.ts';
+import { GrowthLimit } from '../store/growth-limit.ts';
+import { type JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
+import { ShrinkSchedule } from '../store/shrinking.ts';
 import type { StoreAccess } from './store-access.ts';
 import type { StoreGateway } from './store-gateway.ts';
 

@@ -18,17 +18,17 @@ import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
-import { BATCH_HEADER_BYTES, END_MARK_BYTES, UNSYNCED_MAX } from '../journal/batch.ts';
-import { type BatchCursor, NO_VISITOR } from '../journal/batch-cursor.ts';
-import { BatchWriter, endMarkOf } from '../journal/batch-writer.ts';
-import type { FileCheck } from '../journal/disk-folder.ts';
-import { isFailedSync, writeFully } from '../journal/journal-folder.ts';
-import { contentsOf } from '../journal/journal-reader.ts';
-import { type BatchFields, JournalWriter, StoreReplaced } from '../journal/journal-writer.ts';
-import { segmentsFrom, withoutOriginals } from '../journal/segment-list.ts';
-import { segmentOffset, segmentsIn } from '../journal/segments.ts';
-import { shrinkStep } from '../journal/shrinking.ts';
-import type { StoreFile } from '../journal/store-file.ts';
+import { BATCH_HEADER_BYTES, END_MARK_BYTES, UNSYNCED_MAX } from '../store/batch.ts';
+import { type BatchCursor, NO_VISITOR } from '../store/batch-cursor.ts';
+import { BatchWriter, endMarkOf } from '../store/batch-writer.ts';
+import type { FileCheck } from '../store/disk-folder.ts';
+import { isFailedSync, writeFully } from '../store/journal-folder.ts';
+import { contentsOf } from '../store/journal-reader.ts';
+import { type BatchFields, JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
+import { segmentsFrom, withoutOriginals } from '../store/segment-list.ts';
+import { segmentOffset, segmentsIn } from '../store/segments.ts';
+import { shrinkStep } from '../store/shrinking.ts';
+import type { StoreFile } from '../store/store-file.ts';
 import { StoreHealth } from './store-health.ts';
 
 /**

@@ -9,12 +9,12 @@
  */
 import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import type { BatchCursor } from '../journal/batch-cursor.ts';
-import { FROZEN_MS, isFrozen, type ProcessRecord } from '../journal/process-files.ts';
 import { Deadline, RepairBackoff } from '../log/deadline.ts';
 import { diskError } from '../log/disk-error.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Procedure } from '../log/procedure.ts';
+import type { BatchCursor } from '../store/batch-cursor.ts';
+import { FROZEN_MS, isFrozen, type ProcessRecord } from '../store/process-files.ts';
 import type { StoreAccess } from './store-access.ts';
 
 /**

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { Flight } from '../../shared-memory/flight.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import { clientOn } from '../log/thread-client.ts';
-import { smallLog } from '../testing/simulation/small-log.ts';
+import { smallLog } from '../simulation/small-log.ts';
 import { PendingTrims } from './pending-trims.ts';
 
 const pendingTrims = suite('pending trims');

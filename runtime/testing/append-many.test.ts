@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../actors/testing/simulation/random.ts';
+import { Random } from '../../actors/simulation/random.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { MemoryCluster } from '../cluster/testing/memory-cluster.ts';

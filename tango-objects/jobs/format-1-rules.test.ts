@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../actors/testing/simulation/random.ts';
+import { Random } from '../../actors/simulation/random.ts';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import type { Operation } from './job-operation.ts';
 import { applyOperation } from './job-rules.ts';

@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../actors/testing/simulation/random.ts';
+import { Random } from '../../actors/simulation/random.ts';
 import { firstSessionOf } from '../../runtime/objects/sessions/own-session.ts';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { applyOperation } from './job-rules.ts';

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../actors/testing/simulation/random.ts';
+import { Random } from '../../actors/simulation/random.ts';
 import { firstSessionOf } from '../../runtime/objects/sessions/own-session.ts';
 import { describeJobs } from './job-change.ts';
 import type { JobEntry } from './job-entry.ts';

@@ -1,7 +1,7 @@
 /** Tests each kind of schedule against extra runs, outages and wrong clocks, on a table without a log. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../actors/testing/simulation/random.ts';
+import { Random } from '../../actors/simulation/random.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
 import {
   abandonOperation,

@@ -3,7 +3,7 @@ import { deepStrictEqual } from 'node:assert';
 import { setImmediate } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../actors/testing/simulation/random.ts';
+import { Random } from '../../actors/simulation/random.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
 import type { ViewEntries } from '../tables/table-access.ts';

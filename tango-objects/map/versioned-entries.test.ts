@@ -2,7 +2,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../actors/testing/simulation/random.ts';
+import { Random } from '../../actors/simulation/random.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
 import { compareKeys } from '../collections/key-order.ts';

@@ -3,7 +3,7 @@
  * The bundles overwrite the entry points in dist/, and their shared code goes into dist/joined/. The other
  * compiled modules stay as they are. `--sourcemap` also writes source maps.
  */
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { build, type Plugin } from 'esbuild';
 import { splitConstants } from './constants.ts';
@@ -47,3 +47,14 @@ await build({
   sourcemap: process.argv.includes('--sourcemap'),
   logLevel: 'warning',
 });
+
+// Released scripts run the program under this path.
+await writeFile(
+  'dist/bench/tangolog.js',
+  `#!/usr/bin/env node
+import { runIfMain } from '../cli/tangolog.js';
+export { tangolog } from '../cli/tangolog.js';
+await runIfMain(import.meta.url);
+`,
+  { mode: 0o755 },
+);

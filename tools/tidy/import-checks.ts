@@ -20,9 +20,9 @@ export const FOLDERS = [
   'runtime',
   'tango-objects',
   'tools',
-  'cli',
   'adapters',
   'bench',
+  'cli',
   'examples',
 ] as const;
 /** Examples are written like user programs, so they may import only the public API. */
@@ -51,7 +51,7 @@ const TEST_FOLDERS: readonly string[] = [
  */
 const ENTRY_POINTS: ReadonlySet<string> = new Set([
   INDEX,
-  'bench/tangolog.ts',
+  'cli/tangolog.ts',
   'tools/build/join.ts',
   'tools/test-runner/run-tests.ts',
 ]);
@@ -138,6 +138,7 @@ const LAYERS = [
   'runtime/cluster/cluster-log.ts',
   'runtime/cluster/etcd/',
   'runtime/options/',
+  'runtime/store/',
   'runtime/journal/',
   'runtime/processes/',
   'runtime/cluster/',
@@ -145,6 +146,7 @@ const LAYERS = [
   'runtime/backends/',
   'runtime/dashboard/',
   'runtime/',
+  'runtime/simulation/',
 ] as const;
 const OBJECTS = 'runtime/objects/';
 /** The only file through which the object layers may import the rest of the runtime. */
@@ -266,8 +268,8 @@ function isEntryPoint(path: string): boolean {
 
 /** Returns the path's index in the dependency order, or -1 if it is outside the known folders. */
 function rankOf(path: string): number {
-  // index.ts may import every library folder, and only cli/ and later folders may import index.ts.
-  if (path === INDEX) return FOLDERS.indexOf('cli') - 0.5;
+  // index.ts may import every library folder, and only adapters/ and later folders may import index.ts.
+  if (path === INDEX) return FOLDERS.indexOf('adapters') - 0.5;
   return FOLDERS.findIndex((folder) => path.startsWith(`${folder}/`));
 }
 

@@ -50,7 +50,8 @@ export function* checkAmbientEffects(
   for (const path of codePaths(tree)) {
     const folder = path.split('/', 1)[0];
     if (!LIBRARY_FOLDERS.includes(folder)) continue;
-    if (isTest(path) || isWorker(path) || allowed.has(path)) continue;
+    if (isTest(path) || isWorker(path) || allowed.has(path) || path.startsWith('common/text/'))
+      continue;
     const text = tree.get(path) ?? '';
     const isSharedMemory = folder === 'shared-memory';
     const idleFile = 'idle.ts, the only place where a thread sleeps';
@@ -89,7 +90,8 @@ export function* checkRealTime(tree: SourceTree): Iterable<Finding> {
   for (const path of codePaths(tree)) {
     const folder = path.split('/', 1)[0];
     if (!LIBRARY_FOLDERS.includes(folder)) continue;
-    if (isTest(path) || path.includes('/testing/') || path === REAL_TIME) continue;
+    if (isTest(path) || /\/(?:testing|simulation|text)\//.test(path) || path === REAL_TIME)
+      continue;
     const text = tree.get(path) ?? '';
     const [, imported = ''] = /import \{([^}]*)\} from '[^']*real-time\.ts'/.exec(text) ?? [];
     const real = new Set(imported.split(',').map((name) => name.trim()));

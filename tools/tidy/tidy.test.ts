@@ -48,7 +48,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Retries the connection to a monitor that has not started yet.
   'actors/watch.ts',
   // Enforces a time budget for a run of many seeds. The seeds never see this clock.
-  'actors/testing/simulation/simulate-seeds.ts',
+  'actors/simulation/simulate-seeds.ts',
   // Copies the compiled sources, for tests.
   'runtime/testing/simulation/mutant-copy.ts',
   // Detects threads whose event loop is blocked.
@@ -61,26 +61,26 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Periodically checks whether the program has other work.
   'runtime/log/endless-waits.ts',
   // Lock a directory, and identify its holder.
-  'runtime/journal/directory-holder.ts',
-  'runtime/journal/directory-lock.ts',
-  'runtime/journal/folder-lock.ts',
-  'runtime/journal/migration-lock.ts',
-  'runtime/journal/side-files.ts',
-  'runtime/journal/store-lock.ts',
-  'runtime/journal/system-lock.ts',
-  'runtime/journal/wait-for-directory.ts',
+  'runtime/store/directory-holder.ts',
+  'runtime/store/directory-lock.ts',
+  'runtime/store/folder-lock.ts',
+  'runtime/store/migration-lock.ts',
+  'runtime/store/side-files.ts',
+  'runtime/store/store-lock.ts',
+  'runtime/store/system-lock.ts',
+  'runtime/store/wait-for-directory.ts',
   // Injects the real clock, randomness and storage into the runtime.
   'runtime/open.ts',
   'runtime/log/closing.ts',
   'runtime/testing/in-thread-log.ts',
   // Stores a journal in files.
-  'runtime/journal/disk-folder.ts',
-  'runtime/journal/disk-store.ts',
-  'runtime/journal/file-ownership.ts',
-  'runtime/journal/read-only-store.ts',
-  'runtime/journal/store-directory.ts',
+  'runtime/store/disk-folder.ts',
+  'runtime/store/disk-store.ts',
+  'runtime/store/file-ownership.ts',
+  'runtime/store/read-only-store.ts',
+  'runtime/store/store-directory.ts',
   // Open, watch and list the files of a shared store. The protocol reaches them through StoreAccess.
-  'runtime/journal/process-files.ts',
+  'runtime/store/process-files.ts',
   'runtime/processes/other-process.ts',
   'runtime/processes/process-watch.ts',
   'runtime/processes/shared-store.ts',
@@ -107,11 +107,11 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/cluster/etcd/grpc-connection.ts',
   'actors/conditions.ts',
   // Yields to the event loop while it checks an open log.
-  'runtime/testing/simulation/log-scan.ts',
+  'runtime/simulation/log-scan.ts',
   // Provide clusters for tests.
   'runtime/cluster/testing/certificates.ts',
   'runtime/cluster/testing/cluster-contract.ts',
-  'runtime/cluster/testing/local-etcd.ts',
+  'runtime/cluster/local-etcd.ts',
   'runtime/cluster/testing/memory-cluster.ts',
   // Times tasks.
   'tango-objects/pool/tango-pool.ts',

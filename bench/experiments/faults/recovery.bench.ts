@@ -7,12 +7,12 @@
  *   a store on disk    the store is closed and reopened, and the map in it is opened
  */
 import { tmpdir } from 'node:os';
-import { untilDecided } from '../../../cli/run/log-health.ts';
 import { type OpenOptions, open } from '../../../index.ts';
 import { fillLog, MIB, openBenchLog } from '../../harness/bench-log.ts';
 import { sumOfWork, type Work, watchLog } from '../../harness/evidence.ts';
 import type { Experiment, Result } from '../../harness/experiment.ts';
 import { latencySpread, timeMs } from '../../harness/measure.ts';
+import { untilDecided } from '../../run/log-health.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
 import { load, openInNewThread, openObject } from '../objects/elements.ts';
 

@@ -17,13 +17,13 @@ import { availableParallelism } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { unitAloneOnItsThread, untilRecovered } from '../../../cli/run/log-health.ts';
 import { open, type Tango } from '../../../index.ts';
 import { sumOfWork, type Work, watchLog } from '../../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report, Result } from '../../harness/experiment.ts';
 import { spreadOf, timeMs } from '../../harness/measure.ts';
 import { RequestThread } from '../../harness/request-thread.ts';
 import { RoundThreads } from '../../harness/round-threads.ts';
+import { unitAloneOnItsThread, untilRecovered } from '../../run/log-health.ts';
 import type { AttachingData, StepDurations } from './attaching-worker.ts';
 import { ACCOUNTS, type Wait, type WaitRequest } from './waits-worker.ts';
 

@@ -10,7 +10,7 @@ import { EtcdClient } from '../../../runtime/cluster/etcd/etcd-client.ts';
 import { TXN } from '../../../runtime/cluster/etcd/etcd-messages.ts';
 import { checkEtcdOptions, type EtcdOptions } from '../../../runtime/cluster/etcd/etcd-options.ts';
 import { LogKeys } from '../../../runtime/cluster/etcd/log-keys.ts';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/local-etcd.ts';
+import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/local-etcd.ts';
 import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report } from '../../harness/experiment.ts';
 import { latencySpread, measureRate, rateResult, spreadOf } from '../../harness/measure.ts';

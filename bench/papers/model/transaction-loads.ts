@@ -4,7 +4,7 @@
  *
  * T5 and similar labels name the experiments in docs/internals/papers.md.
  */
-import type { Random } from '../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
 import { type Distribution, zipfOf } from '../../harness/random.ts';
 import type { KeyLocation } from './played-views.ts';
 import type { DrawnTransaction, TransactionLoad } from './transaction-rates.ts';

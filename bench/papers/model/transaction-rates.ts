@@ -1,5 +1,5 @@
 /** Computes modelled transaction rates, with the shared log and with two-phase locking. */
-import type { Random } from '../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
 import { closedLoop, type Rates } from './closed-loop.ts';
 import { LockingNode } from './locking-node.ts';
 import { ModelLog } from './model-log.ts';

@@ -1,8 +1,8 @@
 /** A client that repeats one call on the nodes of a namespace, in tangolog or in ZooKeeper. */
 import { on } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import { processMs } from '../../../cli/run/service-gaps.ts';
 import type { Client, ClientContext } from '../../define-workload.ts';
+import { processMs } from '../../run/service-gaps.ts';
 import type { NodeAccess, NodeCall } from '../../stores/node-calls.ts';
 import type { TangoLocation } from '../../stores/tango-access.ts';
 import { openTangoNodes } from '../../stores/tango-nodes.ts';

@@ -1,6 +1,6 @@
 /** Very short trials that check that a workload works. Their metrics are not meaningful. */
 import * as assert from 'uvu/assert';
-import { UsageError } from '../../../cli/text/option-values.ts';
+import { UsageError } from '../../../common/text/option-values.ts';
 import { forLongEnough, within } from '../../../shared-memory/testing/within.ts';
 import type { Trial, TrialResult } from '../../sweep/trial.ts';
 import { type Knobs, pointOf, type Workload } from '../workload.ts';

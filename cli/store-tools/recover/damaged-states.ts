@@ -5,9 +5,9 @@
  * The state itself stays damaged. Both checks are CRC-32, so they can agree on the wrong bit of a state.
  */
 import { crc32 } from 'node:zlib';
-import { BATCH_HEADER_BYTES } from '../../../runtime/journal/batch.ts';
-import type { FileShape } from '../../../runtime/journal/segment-index.ts';
-import type { TolerantFile } from '../../../runtime/journal/tolerant-file.ts';
+import { BATCH_HEADER_BYTES } from '../../../runtime/store/batch.ts';
+import type { FileShape } from '../../../runtime/store/segment-index.ts';
+import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
 import type { LocatedBatch } from './find-batches.ts';
 import { findFlippedBit } from './flipped-bit.ts';
 import { findCheckpoints, readState } from './found-checkpoints.ts';

@@ -13,11 +13,11 @@ import {
   NUMBER,
   RECORDS_CHECKSUM,
   SEGMENTS,
-} from '../../../runtime/journal/batch.ts';
-import type { FileShape } from '../../../runtime/journal/segment-index.ts';
-import { displacementOf, SEGMENTS_MIN } from '../../../runtime/journal/segments.ts';
-import { SHAPE_BYTES } from '../../../runtime/journal/store-shape.ts';
-import type { TolerantFile } from '../../../runtime/journal/tolerant-file.ts';
+} from '../../../runtime/store/batch.ts';
+import type { FileShape } from '../../../runtime/store/segment-index.ts';
+import { displacementOf, SEGMENTS_MIN } from '../../../runtime/store/segments.ts';
+import { SHAPE_BYTES } from '../../../runtime/store/store-shape.ts';
+import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
 import { LONG_BYTES, WORD_BYTES } from '../../../shared-memory/words.ts';
 import { type FlippedBit, findFlippedBit, tryEachBit } from './flipped-bit.ts';
 

@@ -1,20 +1,16 @@
 /** Reads the first block of a damaged store, or infers the store's shape from its batches. */
 import { TangoError } from '../../../common/tango-error.ts';
-import {
-  BATCH_HEADER_BYTES,
-  BatchReader,
-  type FoundBatch,
-} from '../../../runtime/journal/batch.ts';
-import type { FileShape } from '../../../runtime/journal/segment-index.ts';
-import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
+import { checkOpenOptions } from '../../../runtime/options/open-options.ts';
+import { BATCH_HEADER_BYTES, BatchReader, type FoundBatch } from '../../../runtime/store/batch.ts';
+import type { FileShape } from '../../../runtime/store/segment-index.ts';
+import { STORE_NAME } from '../../../runtime/store/store-file.ts';
 import {
   readHeader,
   SHAPE_BYTES,
   type StoreShape,
   shapeOf,
-} from '../../../runtime/journal/store-shape.ts';
-import type { TolerantFile } from '../../../runtime/journal/tolerant-file.ts';
-import { checkOpenOptions } from '../../../runtime/options/open-options.ts';
+} from '../../../runtime/store/store-shape.ts';
+import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
 import { BACKPOINTERS_MAX } from '../../../shared-memory/sequencer-layout.ts';
 import { alignUp, LONG_BYTES, WORD_BYTES } from '../../../shared-memory/words.ts';
 import { findBatches, mayBeHeader } from './find-batches.ts';

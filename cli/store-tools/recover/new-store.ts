@@ -1,9 +1,5 @@
 /** Writes the new store of a recovery. Every entry retains its position, and lost positions are junk. */
 import { TangoError } from '../../../common/tango-error.ts';
-import { Absent } from '../../../runtime/journal/batch.ts';
-import { EMPTY } from '../../../runtime/journal/journal-writer.ts';
-import type { StoreFile } from '../../../runtime/journal/store-file.ts';
-import { StoreRewriter } from '../../../runtime/journal/store-rewriter.ts';
 import {
   CHECKPOINTS_ID,
   DIRECTORY_ID,
@@ -21,6 +17,10 @@ import {
   recordBytes,
 } from '../../../runtime/objects/records/record.ts';
 import { encodeBatch, encodeRecord } from '../../../runtime/objects/records/record-writer.ts';
+import { Absent } from '../../../runtime/store/batch.ts';
+import { EMPTY } from '../../../runtime/store/journal-writer.ts';
+import type { StoreFile } from '../../../runtime/store/store-file.ts';
+import { StoreRewriter } from '../../../runtime/store/store-rewriter.ts';
 import * as layout from '../../../shared-memory/entry-layout.ts';
 import { stageHeader } from '../../../shared-memory/entry-writer.ts';
 import { linkIntoStream } from '../../../shared-memory/stream-header.ts';

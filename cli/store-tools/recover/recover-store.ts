@@ -1,20 +1,16 @@
 /** `tangolog recover`: writes all that can be read of a store to a new store. */
 import { join, resolve } from 'node:path';
-import { ownershipOfCopy } from '../../../runtime/journal/file-ownership.ts';
-import type { JournalFile } from '../../../runtime/journal/journal-folder.ts';
-import {
-  isInUse,
-  openForReading,
-  ReadOnlyStore,
-} from '../../../runtime/journal/read-only-store.ts';
-import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
-import { TolerantFile } from '../../../runtime/journal/tolerant-file.ts';
+import type { ReportProgress } from '../../../common/text/delayed-progress.ts';
+import { UsageError } from '../../../common/text/option-values.ts';
+import { isDamage, reportReads, withStoreFile } from '../../../runtime/read-only-log.ts';
+import { ownershipOfCopy } from '../../../runtime/store/file-ownership.ts';
+import type { JournalFile } from '../../../runtime/store/journal-folder.ts';
+import { isInUse, openForReading, ReadOnlyStore } from '../../../runtime/store/read-only-store.ts';
+import { STORE_NAME } from '../../../runtime/store/store-file.ts';
+import { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
 import { isHidden } from '../../../tango-objects/monitoring/object-info.ts';
-import type { ReportProgress } from '../../text/delayed-progress.ts';
-import { UsageError } from '../../text/option-values.ts';
 import { writeNewStore } from '../backup-store.ts';
 import { isWithin } from '../folder-paths.ts';
-import { isDamage, reportReads, withStoreFile } from '../read-only-log.ts';
 import { verifyObjects } from '../verify-store.ts';
 import type { ObjectReport, RecoveryReport } from './recovery-report.ts';
 import { NO_LOSSES, type Salvaged, type SalvageOptions, salvage } from './salvage.ts';

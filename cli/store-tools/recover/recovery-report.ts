@@ -1,7 +1,7 @@
 /** The report of `tangolog recover` (docs/operations/store-tools.md#recover), as data and as text. */
 import { show } from '../../../common/arguments.ts';
+import { count } from '../../../common/text/counts.ts';
 import { formatLine } from '../../../tango-objects/export/json-lines.ts';
-import { count } from '../../text/counts.ts';
 import type { LedgerEntry } from './lost-values.ts';
 import type { Range } from './ranges.ts';
 

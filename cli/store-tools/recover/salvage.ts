@@ -7,14 +7,14 @@
  * checkpoint, because its objects could not be played from the old checkpoints and the entries.
  */
 import { randomInt } from 'node:crypto';
-import { BATCH_HEADER_BYTES, BatchReader } from '../../../runtime/journal/batch.ts';
-import { HeaderMarks, Mark } from '../../../runtime/journal/header-marks.ts';
-import { type JournalFile, writeFully } from '../../../runtime/journal/journal-folder.ts';
-import type { FileShape } from '../../../runtime/journal/segment-index.ts';
-import { SEGMENTS_MIN, segmentOffset } from '../../../runtime/journal/segments.ts';
-import { encodeShape, ID_END, SHAPE_BYTES } from '../../../runtime/journal/store-shape.ts';
-import type { TolerantFile } from '../../../runtime/journal/tolerant-file.ts';
 import { CHECKPOINTS_ID, DIRECTORY_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
+import { BATCH_HEADER_BYTES, BatchReader } from '../../../runtime/store/batch.ts';
+import { HeaderMarks, Mark } from '../../../runtime/store/header-marks.ts';
+import { type JournalFile, writeFully } from '../../../runtime/store/journal-folder.ts';
+import type { FileShape } from '../../../runtime/store/segment-index.ts';
+import { SEGMENTS_MIN, segmentOffset } from '../../../runtime/store/segments.ts';
+import { encodeShape, ID_END, SHAPE_BYTES } from '../../../runtime/store/store-shape.ts';
+import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { isolateDamagedStates } from './damaged-states.ts';
 import { findBatches, type LocatedBatch } from './find-batches.ts';

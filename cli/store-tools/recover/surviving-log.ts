@@ -2,22 +2,22 @@
 import { crc32 } from 'node:zlib';
 import { TangoError } from '../../../common/tango-error.ts';
 import {
-  Absent,
-  BATCH_HEADER_BYTES,
-  BatchReader,
-  type RecordVisitor,
-  RUN_BYTES,
-} from '../../../runtime/journal/batch.ts';
-import type { FileShape } from '../../../runtime/journal/segment-index.ts';
-import { SHAPE_BYTES } from '../../../runtime/journal/store-shape.ts';
-import type { TolerantFile } from '../../../runtime/journal/tolerant-file.ts';
-import {
   type BatchRecord,
   decodeRecord,
   type Large,
   RecordKind,
 } from '../../../runtime/objects/records/record.ts';
 import { countOf } from '../../../runtime/objects/values/count-of.ts';
+import {
+  Absent,
+  BATCH_HEADER_BYTES,
+  BatchReader,
+  type RecordVisitor,
+  RUN_BYTES,
+} from '../../../runtime/store/batch.ts';
+import type { FileShape } from '../../../runtime/store/segment-index.ts';
+import { SHAPE_BYTES } from '../../../runtime/store/store-shape.ts';
+import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
 import { ENTRY_HEADER_BYTES } from '../../../shared-memory/entry-layout.ts';
 import { endPositionOf, type LocatedBatch } from './find-batches.ts';
 import { merged, type Range } from './ranges.ts';

@@ -3,12 +3,12 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { DiskFolder } from '../../../runtime/journal/disk-folder.ts';
-import { HeaderMarks, Mark } from '../../../runtime/journal/header-marks.ts';
-import type { JournalFile } from '../../../runtime/journal/journal-folder.ts';
-import { JournalReader } from '../../../runtime/journal/journal-reader.ts';
-import { STORE_NAME } from '../../../runtime/journal/store-file.ts';
-import { readHeader } from '../../../runtime/journal/store-shape.ts';
+import { DiskFolder } from '../../../runtime/store/disk-folder.ts';
+import { HeaderMarks, Mark } from '../../../runtime/store/header-marks.ts';
+import type { JournalFile } from '../../../runtime/store/journal-folder.ts';
+import { JournalReader } from '../../../runtime/store/journal-reader.ts';
+import { STORE_NAME } from '../../../runtime/store/store-file.ts';
+import { readHeader } from '../../../runtime/store/store-shape.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../../tango-objects/tango.ts';
 

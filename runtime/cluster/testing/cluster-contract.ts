@@ -1,7 +1,7 @@
 /** The contract tests that every ClusterLog implementation must pass. */
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';

@@ -1,7 +1,7 @@
 /** Tests the log under failures of etcd members and of the network. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { appendText, type Opened, opened, testContract } from './cluster-contract.ts';

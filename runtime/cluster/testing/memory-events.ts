@@ -1,5 +1,5 @@
 /** The options and state that the processes of a MemoryCluster share. */
-import type { Random } from '../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
 import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape, OwnBatch } from '../cluster-log.ts';
 

@@ -1,21 +1,21 @@
 import type { Mutant } from '../../testing/simulation/mutant-copy.ts';
 
 const SIMULATION = 'runtime/journal/testing/simulation/disk-simulation';
-const IMAGES = 'runtime/journal/testing/crash-images';
-const FAULTS = 'runtime/journal/testing/store-faults';
+const IMAGES = 'runtime/store/testing/crash-images';
+const FAULTS = 'runtime/store/testing/store-faults';
 const RESULTS = 'tango-objects/testing/disk/durable-results';
 const CLOSING = 'tango-objects/testing/disk/closing';
 const BACKUPS = 'tango-objects/testing/history/trimmed-backups';
-const BACKUP = 'runtime/journal/backup';
-const WRITER = 'runtime/journal/journal-writer';
+const BACKUP = 'runtime/store/backup';
+const WRITER = 'runtime/store/journal-writer';
 const JOURNAL = 'runtime/journal/journal';
 const CALLER = 'runtime/journal/caller-step';
 const LOST =
   /the store is damaged|acknowledged entries survive|given twice|does not come back|a healthy disk/;
-const BEGIN = 'runtime/journal/begin-appends';
-const STORE = 'runtime/journal/disk-store';
-const WINDOW = 'runtime/journal/window';
-const FILE_READER = 'runtime/journal/file-reader';
+const BEGIN = 'runtime/store/begin-appends';
+const STORE = 'runtime/store/disk-store';
+const WINDOW = 'runtime/store/window';
+const FILE_READER = 'runtime/store/file-reader';
 const MISREAD = /a reader finds what was acknowledged/;
 const WRITE = 'this.#put(batch, head, beginsSegment, false);';
 const SYNC = `${WRITE}\n        this.file.sync();`;
@@ -32,7 +32,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'the name of a new store is not synced',
-    file: 'runtime/journal/store-file',
+    file: 'runtime/store/store-file',
     edits: [
       [
         'folder.rename(NEW_NAME, STORE_NAME);\n    folder.sync();',
@@ -43,13 +43,13 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'records have no checksum',
-    file: 'runtime/journal/batch',
+    file: 'runtime/store/batch',
     edits: [['return (crc32(records) | 0) ===', 'return true || (crc32(records) | 0) ===']],
     seenBy: [IMAGES, /nothing comes after the end|reads return the written data/, FEW],
   },
   {
     what: 'a header has no checksum',
-    file: 'runtime/journal/batch',
+    file: 'runtime/store/batch',
     edits: [['this.fileOffset + at) !== checksum', 'this.fileOffset + at) === undefined']],
     seenBy: [FAULTS, /FAIL/],
   },
@@ -95,9 +95,9 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'the upgrade of a format is not synced',
-    file: 'runtime/journal/store-shape',
+    file: 'runtime/store/store-shape',
     edits: [['file.sync();', '']],
-    seenBy: ['runtime/journal/store-shape', /FAIL/],
+    seenBy: ['runtime/store/store-shape', /FAIL/],
   },
   {
     what: 'results are acknowledged before they are durable',
@@ -179,14 +179,14 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a run of junk does not continue in the next segment',
-    file: 'runtime/journal/log-batches',
+    file: 'runtime/store/log-batches',
     edits: [
       [
         'this.#isOutOfSpace = !this.batch.addAbsent(what);\n        return !this.#isOutOfSpace;',
         'return this.batch.addAbsent(what);',
       ],
     ],
-    seenBy: ['runtime/journal/log-batches', /FAIL/],
+    seenBy: ['runtime/store/log-batches', /FAIL/],
   },
   {
     what: 'a segment is reused before its trim is durable',
@@ -253,14 +253,14 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'recovery ignores the durable mark',
-    file: 'runtime/journal/journal-reader',
+    file: 'runtime/store/journal-reader',
     edits: [['(last?.batch.number ?? 0) < durable', 'false']],
-    seenBy: ['runtime/journal/header-marks', /the loss of a marked batch/],
+    seenBy: ['runtime/store/header-marks', /the loss of a marked batch/],
   },
   {
     what: 'recovery does not search a free segment for later batches',
-    file: 'runtime/journal/journal-reader',
+    file: 'runtime/store/journal-reader',
     edits: [['if (!isClosed)', 'if (false)']],
-    seenBy: ['runtime/journal/header-marks', /the stale start of a reused segment/],
+    seenBy: ['runtime/store/header-marks', /the stale start of a reused segment/],
   },
 ];

@@ -3,8 +3,8 @@ import type { CatchingTest, Mutant } from '../../testing/simulation/mutant-copy.
 const WRITER = 'runtime/processes/store-writer';
 const FOLLOWER = 'runtime/processes/store-follower';
 const MEMBER = 'runtime/processes/store-member';
-const CURSOR = 'runtime/journal/batch-cursor';
-const RECOVERY = 'runtime/journal/journal-reader';
+const CURSOR = 'runtime/store/batch-cursor';
+const RECOVERY = 'runtime/store/journal-reader';
 const OTHER = 'runtime/processes/other-process';
 const REGRESSIONS = 'runtime/processes/testing/simulation/regressions';
 const DAMAGED = /the store is damaged/;
@@ -43,13 +43,13 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'recovery takes an unsynced batch for durable',
-    file: 'runtime/journal/batch',
+    file: 'runtime/store/batch',
     edits: [['later.number - (later.unsynced ?? 0) > number', 'true']],
     seenBy: simulation(DAMAGED, 13),
   },
   {
     what: 'recovery takes a durable batch for unsynced',
-    file: 'runtime/journal/batch',
+    file: 'runtime/store/batch',
     edits: [['(later.unsynced ?? 0) > number', '(later.unsynced ?? 0) > number + 1']],
     seenBy: simulation(/damage to a durable batch is detected/, 4),
   },

@@ -6,7 +6,7 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import {
   CONFIGURATIONS,

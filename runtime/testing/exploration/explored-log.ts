@@ -12,7 +12,7 @@ import {
   THREAD_TABLE_HEADER_BYTES,
 } from '../../../shared-memory/thread-table-layout.ts';
 import { WORD_BYTES } from '../../../shared-memory/words.ts';
-import { TestLog, type TestLogOptions } from '../simulation/test-log.ts';
+import { TestLog, type TestLogOptions } from '../../simulation/test-log.ts';
 
 export type MemoryId = number;
 /** The content of each part, by number. */

@@ -1,6 +1,6 @@
 /** The explorer's invariants. Each check returns a description of the violation, or undefined. */
 
-import { chainViolation } from '../simulation/log-scan.ts';
+import { chainViolation } from '../../simulation/log-scan.ts';
 import { completeAt, JUNK, type LogView, UNWRITTEN } from './log-view.ts';
 import type { Result } from './process.ts';
 

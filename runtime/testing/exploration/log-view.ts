@@ -1,8 +1,8 @@
 /** Decodes the parts of a memory state that the invariants need. */
 import type { LogMemory } from '../../../actors/log-memory.ts';
 import type { ProjectionMap } from '../../../actors/projection.ts';
-import { contentAt, knownPositions } from '../simulation/log-scan.ts';
-import type { TestLog } from '../simulation/test-log.ts';
+import { contentAt, knownPositions } from '../../simulation/log-scan.ts';
+import type { TestLog } from '../../simulation/test-log.ts';
 
 /** The number of addresses per storage unit. No configuration grants this many positions. */
 export const SLOTS = 16;

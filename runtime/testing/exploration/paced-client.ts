@@ -10,7 +10,7 @@ import { assert } from '../../../shared-memory/assert.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
 import type { LinkKind } from '../../log/client-options.ts';
 import type { LogClient } from '../../log/log-client.ts';
-import type { TestLog } from '../simulation/test-log.ts';
+import type { TestLog } from '../../simulation/test-log.ts';
 
 export type Pending = { readonly atMs: number } & (
   | { readonly kind: 'access' | 'pause'; readonly timer: number }

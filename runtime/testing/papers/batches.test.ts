@@ -3,13 +3,13 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { unitActor } from '../../../actors/actor-ids.ts';
 import { MessageType } from '../../../actors/message.ts';
-import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
+import { NO_FAULTS } from '../../../actors/simulation/faults.ts';
+import { Simulation } from '../../../actors/simulation/simulation.ts';
 import { Counter } from '../../../actors/thread-counters.ts';
 import { Backpointers } from '../../../shared-memory/stream-header.ts';
 import { fillPosition } from '../../log/chain.ts';
 import { call } from '../../log/procedure.ts';
-import { SimulatedLog, type SimulatedLogOptions } from '../simulation/simulated-log.ts';
+import { SimulatedLog, type SimulatedLogOptions } from '../../simulation/simulated-log.ts';
 import { ANNE, BERTA, once, ScriptedLog } from './scripted-log.ts';
 
 const batches = suite('batches');

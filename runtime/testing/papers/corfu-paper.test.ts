@@ -9,11 +9,11 @@ import type { Actor, ActorContext } from '../../../actors/actor.ts';
 import { clientActor, unitActor } from '../../../actors/actor-ids.ts';
 import { Message, MessageType } from '../../../actors/message.ts';
 import type { ProjectionMap } from '../../../actors/projection.ts';
+import { NO_FAULTS } from '../../../actors/simulation/faults.ts';
+import { Random } from '../../../actors/simulation/random.ts';
+import { runSeeds } from '../../../actors/simulation/simulate-seeds.ts';
+import { Simulation } from '../../../actors/simulation/simulation.ts';
 import { StorageUnit } from '../../../actors/storage-unit.ts';
-import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Random } from '../../../actors/testing/simulation/random.ts';
-import { runSeeds } from '../../../actors/testing/simulation/simulate-seeds.ts';
-import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
 import { Counter } from '../../../actors/thread-counters.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { stageHeader } from '../../../shared-memory/entry-writer.ts';
@@ -35,8 +35,8 @@ import {
   SEQUENCER,
   SimulatedLog,
   type SimulatedLogOptions,
-} from '../simulation/simulated-log.ts';
-import { Observer } from '../simulation/simulated-observer.ts';
+} from '../../simulation/simulated-log.ts';
+import { Observer } from '../../simulation/simulated-observer.ts';
 import { ANNE, BERTA, CARLA, textOf } from './scripted-log.ts';
 
 const corfu = suite('CORFU paper');

@@ -9,8 +9,8 @@ import { MessageType } from '../../../actors/message.ts';
 import { cloned, withSequencer } from '../../../actors/next-projection.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
 import { SEQUENCER_BUSY } from '../../../actors/sequencer.ts';
-import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
+import { NO_FAULTS } from '../../../actors/simulation/faults.ts';
+import { Simulation } from '../../../actors/simulation/simulation.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';
@@ -25,8 +25,12 @@ import {
 import { reconfigure } from '../../recovery/reconfigure.ts';
 import { repair } from '../../recovery/repair.ts';
 import { restore } from '../../recovery/restore.ts';
-import { SEQUENCER, SimulatedLog, type SimulatedLogOptions } from '../simulation/simulated-log.ts';
-import { StreamPlayer } from '../simulation/stream-player.ts';
+import {
+  SEQUENCER,
+  SimulatedLog,
+  type SimulatedLogOptions,
+} from '../../simulation/simulated-log.ts';
+import { StreamPlayer } from '../../simulation/stream-player.ts';
 import { ANNE, BERTA, CARLA, textOf } from './scripted-log.ts';
 
 const paper = suite('failover paper');

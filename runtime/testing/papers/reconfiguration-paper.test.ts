@@ -18,7 +18,7 @@ import { readComplete, readPosition } from '../../log/read.ts';
 import { rebuildOne } from '../../recovery/rebuild.ts';
 import { type Change, reconfigure } from '../../recovery/reconfigure.ts';
 import { repair } from '../../recovery/repair.ts';
-import type { Operation, Outcome } from '../simulation/simulated-log.ts';
+import type { Operation, Outcome } from '../../simulation/simulated-log.ts';
 import {
   ANNE,
   BERTA,

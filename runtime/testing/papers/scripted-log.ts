@@ -11,8 +11,8 @@
 import { clientActor, type UnitId } from '../../../actors/actor-ids.ts';
 import { type ActorId, MessageType } from '../../../actors/message.ts';
 import type { Projection } from '../../../actors/projection.ts';
-import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
+import { NO_FAULTS } from '../../../actors/simulation/faults.ts';
+import { Simulation } from '../../../actors/simulation/simulation.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { LogEntry, Position } from '../../log/log-entry.ts';
@@ -23,7 +23,7 @@ import {
   type Operation,
   SimulatedLog,
   type SimulatedLogOptions,
-} from '../simulation/simulated-log.ts';
+} from '../../simulation/simulated-log.ts';
 
 export const [ANNE, BERTA, CARLA] = [0, 1, 2];
 

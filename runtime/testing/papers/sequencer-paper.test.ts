@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
 import { MessageType } from '../../../actors/message.ts';
 import { SEQUENCER_BUSY } from '../../../actors/sequencer.ts';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { TOKEN_EPOCH_WORD } from '../../../shared-memory/entry-layout.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { WORD_BYTES } from '../../../shared-memory/words.ts';

@@ -3,8 +3,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { MessageType } from '../../../actors/message.ts';
 import { ProjectionMap } from '../../../actors/projection.ts';
-import { NO_FAULTS } from '../../../actors/testing/simulation/faults.ts';
-import { Simulation } from '../../../actors/testing/simulation/simulation.ts';
+import { NO_FAULTS } from '../../../actors/simulation/faults.ts';
+import { Simulation } from '../../../actors/simulation/simulation.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { Backpointers } from '../../../shared-memory/stream-header.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
@@ -15,7 +15,7 @@ import { type Answer, type Call, call, type Procedure } from '../../log/procedur
 import { readComplete } from '../../log/read.ts';
 import { StreamReader } from '../../log/stream-reader.ts';
 import { EntryLoader } from '../../objects/records/entry-loader.ts';
-import { SimulatedLog, type SimulatedLogOptions } from '../simulation/simulated-log.ts';
+import { SimulatedLog, type SimulatedLogOptions } from '../../simulation/simulated-log.ts';
 
 const streams = suite('streams of the Tango paper');
 

@@ -4,10 +4,10 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { runSeeds } from '../../../actors/testing/simulation/simulate-seeds.ts';
+import { runSeeds } from '../../../actors/simulation/simulate-seeds.ts';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
-import { RARE_EVENTS } from './simulated-observer.ts';
-import { simulateLog } from './simulated-workload.ts';
+import { RARE_EVENTS } from '../../simulation/simulated-observer.ts';
+import { simulateLog } from '../../simulation/simulated-workload.ts';
 
 const simulation = suite('simulation of the log');
 

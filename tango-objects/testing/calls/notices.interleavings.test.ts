@@ -16,7 +16,7 @@ import { CheckpointRequests } from '../../../runtime/objects/checkpoints/checkpo
 import { ANY_STREAM, Priority } from '../../../runtime/objects/playback/priority.ts';
 import { EntryLoader } from '../../../runtime/objects/records/entry-loader.ts';
 import { OwnSession } from '../../../runtime/objects/sessions/own-session.ts';
-import { smallLog } from '../../../runtime/testing/simulation/small-log.ts';
+import { smallLog } from '../../../runtime/simulation/small-log.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
 import { Quiescence } from '../../../shared-memory/quiescence.ts';
 import { explore } from '../../../shared-memory/testing/interleavings/explorer.ts';

@@ -10,7 +10,7 @@ import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { clientOn } from '../../../runtime/log/thread-client.ts';
 import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
-import { smallLog } from '../../../runtime/testing/simulation/small-log.ts';
+import { smallLog } from '../../../runtime/simulation/small-log.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
 import { open, type Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';

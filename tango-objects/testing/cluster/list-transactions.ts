@@ -3,7 +3,7 @@
  * again when it finishes, so the possible effects of a killed process are known.
  */
 
-import type { Random } from '../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import type { TangoMap } from '../../map/tango-map.ts';

@@ -8,7 +8,7 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import type { ClusterLog } from '../../../runtime/cluster/cluster-log.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';

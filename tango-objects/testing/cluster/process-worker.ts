@@ -4,7 +4,7 @@
  */
 import { appendFileSync } from 'node:fs';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import type { EtcdOptions } from '../../../runtime/cluster/etcd/etcd-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 import { attach, open, type Tango } from '../../tango.ts';

@@ -5,7 +5,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';
 import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';

@@ -6,7 +6,7 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';
 import type { MemoryLog } from '../../../runtime/cluster/testing/memory-log.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';

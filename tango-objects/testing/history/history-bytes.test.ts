@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';

@@ -9,7 +9,7 @@ import { extname } from 'node:path';
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';

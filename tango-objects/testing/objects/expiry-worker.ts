@@ -3,7 +3,7 @@
  * is killed.
  */
 import { parentPort, workerData } from 'node:worker_threads';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 import { attach } from '../../tango.ts';

@@ -9,7 +9,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { amount, IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';

@@ -13,7 +13,7 @@ import {
 } from 'node:worker_threads';
 import { attach, open, TangoError } from 'tangolog';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';

@@ -2,8 +2,8 @@
  * A bank workload on an on-disk log for threads that may be killed at any moment. Each change is reported
  * before it starts and again after it is acknowledged.
  */
-import type { Random } from '../../../actors/testing/simulation/random.ts';
-import { ENTRY_BYTES_MIN, Payloads } from '../../../runtime/testing/simulation/payloads.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
+import { ENTRY_BYTES_MIN, Payloads } from '../../../runtime/simulation/payloads.ts';
 import type { TangoCounter } from '../../counter/tango-counter.ts';
 import type { TangoLock } from '../../lock/tango-lock.ts';
 import type { TangoMap } from '../../map/tango-map.ts';

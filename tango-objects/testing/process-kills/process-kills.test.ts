@@ -12,7 +12,7 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { ProcessConfig } from './bank-process-worker.ts';

@@ -1,5 +1,5 @@
 /** The reports, one per line, that a process sends about an on-disk log before it is killed. */
-import { checkedIdentityOf } from '../../../runtime/testing/simulation/payloads.ts';
+import { checkedIdentityOf } from '../../../runtime/simulation/payloads.ts';
 
 export interface Transfer {
   readonly teller: string;

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import type { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';

@@ -6,7 +6,7 @@ import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';
 import { attach, type TangoHandle, type TangoMap } from 'tangolog';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { block } from '../../../shared-memory/testing/block.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';

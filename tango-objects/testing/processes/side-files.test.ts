@@ -2,9 +2,9 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { lockDirectory } from '../../../runtime/journal/directory-lock.ts';
-import { isRangeLocked, tryLockRange } from '../../../runtime/journal/system-lock.ts';
-import { waitForDirectory } from '../../../runtime/journal/wait-for-directory.ts';
+import { lockDirectory } from '../../../runtime/store/directory-lock.ts';
+import { isRangeLocked, tryLockRange } from '../../../runtime/store/system-lock.ts';
+import { waitForDirectory } from '../../../runtime/store/wait-for-directory.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { LockHold } from '../../lock/lock-hold.ts';

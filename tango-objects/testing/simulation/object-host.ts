@@ -21,8 +21,8 @@ import {
   RecordKind,
 } from '../../../runtime/objects/records/record.ts';
 import type { Views } from '../../../runtime/objects/views.ts';
+import { replace } from '../../../runtime/simulation/simulated-memory.ts';
 import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
-import { replace } from '../../../runtime/testing/simulation/simulated-memory.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import { MinimalLink } from '../support/minimal-link.ts';

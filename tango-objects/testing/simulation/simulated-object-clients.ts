@@ -1,7 +1,7 @@
 /** The workload of the object clients in a simulated log, and the history that it produces. */
 import { clientActor } from '../../../actors/actor-ids.ts';
-import type { Random } from '../../../actors/testing/simulation/random.ts';
-import type { Simulation } from '../../../actors/testing/simulation/simulation.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
+import type { Simulation } from '../../../actors/simulation/simulation.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { type Procedure, pause } from '../../../runtime/log/procedure.ts';
@@ -15,8 +15,8 @@ import {
   type Update,
 } from '../../../runtime/objects/records/record.ts';
 import { encodeKey } from '../../../runtime/objects/values/object-key.ts';
-import type { Outcome } from '../../../runtime/testing/simulation/operation.ts';
-import type { SimulatedLog } from '../../../runtime/testing/simulation/simulated-log.ts';
+import type { Outcome } from '../../../runtime/simulation/operation.ts';
+import type { SimulatedLog } from '../../../runtime/simulation/simulated-log.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { ListOperation, Transaction } from '../checkers/list-transaction.ts';
 import { type Appended, appendTo, type ListView } from './list-view.ts';

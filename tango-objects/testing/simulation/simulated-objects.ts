@@ -5,30 +5,26 @@
  */
 import { clientActor } from '../../../actors/actor-ids.ts';
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
-import { Random } from '../../../actors/testing/simulation/random.ts';
-import type { CreateSimulation } from '../../../actors/testing/simulation/simulate-seeds.ts';
-import type { Simulation } from '../../../actors/testing/simulation/simulation.ts';
+import { Random } from '../../../actors/simulation/random.ts';
+import type { CreateSimulation } from '../../../actors/simulation/simulate-seeds.ts';
+import type { Simulation } from '../../../actors/simulation/simulation.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import type { Procedure } from '../../../runtime/log/procedure.ts';
 import { applyProjectionChange } from '../../../runtime/recovery/projection-change.ts';
 import { repair } from '../../../runtime/recovery/repair.ts';
 import { restore } from '../../../runtime/recovery/restore.ts';
-import type { MidStepStalls, Slowness } from '../../../runtime/testing/simulation/hosted-actor.ts';
-import type { Outcome } from '../../../runtime/testing/simulation/operation.ts';
-import { HOUSEKEEPER } from '../../../runtime/testing/simulation/routes.ts';
-import {
-  Chaos,
-  type ChaosPlan,
-  drawChaos,
-} from '../../../runtime/testing/simulation/simulated-chaos.ts';
-import { Invariants } from '../../../runtime/testing/simulation/simulated-invariants.ts';
+import type { MidStepStalls, Slowness } from '../../../runtime/simulation/hosted-actor.ts';
+import type { Outcome } from '../../../runtime/simulation/operation.ts';
+import { HOUSEKEEPER } from '../../../runtime/simulation/routes.ts';
+import { Chaos, type ChaosPlan, drawChaos } from '../../../runtime/simulation/simulated-chaos.ts';
+import { Invariants } from '../../../runtime/simulation/simulated-invariants.ts';
 import {
   SEQUENCER,
   SimulatedLog,
   type SimulatedLogOptions,
-} from '../../../runtime/testing/simulation/simulated-log.ts';
-import { Observer } from '../../../runtime/testing/simulation/simulated-observer.ts';
+} from '../../../runtime/simulation/simulated-log.ts';
+import { Observer } from '../../../runtime/simulation/simulated-observer.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
 import { AgreementChecker } from './agreement-checker.ts';

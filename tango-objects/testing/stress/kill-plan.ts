@@ -1,5 +1,5 @@
 /** Plans which thread to kill and when. The plan depends only on the seed, so it is reproducible. */
-import type { Random } from '../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
 
 export const VICTIM_KINDS = ['client', 'units', 'sequencer', 'monitor'] as const;
 export type VictimKind = (typeof VICTIM_KINDS)[number];

@@ -7,7 +7,7 @@
  *       const { records, digests } = await stress.round('lists', { operations: 5000 });
  *     });
  */
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { sleep, within } from '../../../shared-memory/testing/within.ts';

@@ -5,9 +5,9 @@ import {
   checkLog,
   type FinalState,
   type LoggedOperation,
-} from '../../../runtime/testing/simulation/log-checker.ts';
-import { checkStream, scannedPositions } from '../../../runtime/testing/simulation/log-scan.ts';
-import { checkedIdentityOf } from '../../../runtime/testing/simulation/payloads.ts';
+} from '../../../runtime/simulation/log-checker.ts';
+import { checkStream, scannedPositions } from '../../../runtime/simulation/log-scan.ts';
+import { checkedIdentityOf } from '../../../runtime/simulation/payloads.ts';
 import type { ClientRecord } from './object-history.ts';
 
 export const STREAMS = [1, 2, 3, 4] as const;

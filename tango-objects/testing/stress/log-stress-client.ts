@@ -1,6 +1,6 @@
 import type { Position } from '../../../runtime/log/log-entry.ts';
+import { ENTRY_BYTES_MIN, Payloads } from '../../../runtime/simulation/payloads.ts';
 import type { StreamCursor } from '../../../runtime/stream-cursor.ts';
-import { ENTRY_BYTES_MIN, Payloads } from '../../../runtime/testing/simulation/payloads.ts';
 import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';
 import { type Found, foundIn, type LogCall, type Played, STREAMS, valueIn } from './log-history.ts';

@@ -5,10 +5,10 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import type { LogEntry } from '../../../runtime/log/log-entry.ts';
-import { checkPlayback, scannedPositions } from '../../../runtime/testing/simulation/log-scan.ts';
-import { Payloads } from '../../../runtime/testing/simulation/payloads.ts';
+import { checkPlayback, scannedPositions } from '../../../runtime/simulation/log-scan.ts';
+import { Payloads } from '../../../runtime/simulation/payloads.ts';
 import { amount, IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { planKill, VICTIM_KINDS } from './kill-plan.ts';

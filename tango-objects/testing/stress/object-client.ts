@@ -3,7 +3,7 @@
  * of each operation.
  */
 import { createHash } from 'node:crypto';
-import type { Random } from '../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';

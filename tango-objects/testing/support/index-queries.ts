@@ -1,5 +1,5 @@
 /** Random values and queries for tests that compare two implementations of a map's indexes. */
-import type { Random } from '../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { IndexRangeOptions, RangeIterator } from '../../map/key-range.ts';
 import type { IndexDefinition } from '../../map/map-options.ts';

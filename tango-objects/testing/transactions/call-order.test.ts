@@ -7,7 +7,7 @@
 import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { someOf } from '../../../shared-memory/testing/amounts.ts';

@@ -4,7 +4,7 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/testing/simulation/random.ts';
+import { Random } from '../../../actors/simulation/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { CONFLICT_WINDOW } from '../../../runtime/objects/playback/judge.ts';

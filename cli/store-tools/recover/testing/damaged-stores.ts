@@ -1,13 +1,13 @@
 /** Damages the file of a store in memory, and recovers it. For tests. */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { BatchWriter } from '../../../../runtime/journal/batch-writer.ts';
-import { encodeShape, shapeOf } from '../../../../runtime/journal/store-shape.ts';
-import { TolerantFile } from '../../../../runtime/journal/tolerant-file.ts';
 import { FIRST_OBJECT_ID } from '../../../../runtime/objects/base/checkpoint-index.ts';
 import type { BatchRecord } from '../../../../runtime/objects/records/record.ts';
 import { encodeBatch } from '../../../../runtime/objects/records/record-writer.ts';
 import { checkOpenOptions } from '../../../../runtime/options/open-options.ts';
+import { BatchWriter } from '../../../../runtime/store/batch-writer.ts';
+import { encodeShape, shapeOf } from '../../../../runtime/store/store-shape.ts';
+import { TolerantFile } from '../../../../runtime/store/tolerant-file.ts';
 import { EntryKind, streamHeaderWords } from '../../../../shared-memory/entry-layout.ts';
 import { linkIntoStream } from '../../../../shared-memory/stream-header.ts';
 import { writeNewStore } from '../../backup-store.ts';

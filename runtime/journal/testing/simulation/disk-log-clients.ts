@@ -1,7 +1,7 @@
 /** The simulated clients of an on-disk log. They run random operations and record the acknowledgements. */
 
 import { clientActor } from '../../../../actors/actor-ids.ts';
-import type { Random } from '../../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../../actors/simulation/random.ts';
 import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { trimPrefix } from '../../../log/chain.ts';
@@ -12,8 +12,8 @@ import type { LogEntry, Position } from '../../../log/log-entry.ts';
 import type { Procedure } from '../../../log/procedure.ts';
 import { decidePosition, readPosition } from '../../../log/read.ts';
 import { trimBelow, trimEntry } from '../../../log/requested-trim.ts';
-import type { SimulatedLog } from '../../../testing/simulation/simulated-log.ts';
-import { describeContent } from '../../../testing/simulation/test-log.ts';
+import type { SimulatedLog } from '../../../simulation/simulated-log.ts';
+import { describeContent } from '../../../simulation/test-log.ts';
 import { type DurabilityChecker, summaryOf } from './durability-checker.ts';
 import type { LogDisk } from './log-disk.ts';
 

@@ -1,6 +1,6 @@
 /** Runs the simulation of an on-disk log. SEED=n repeats one seed, and SEEDS=n sets the number of seeds. */
 import { suite } from 'uvu';
-import { runSeeds } from '../../../../actors/testing/simulation/simulate-seeds.ts';
+import { runSeeds } from '../../../../actors/simulation/simulate-seeds.ts';
 import { amount } from '../../../../shared-memory/testing/amounts.ts';
 import { simulateDiskLog } from './disk-simulation.ts';
 

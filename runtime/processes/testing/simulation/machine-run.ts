@@ -1,11 +1,11 @@
 /** One run of the simulated machine. Processes join, work, freeze, die and leave, until the run ends. */
-import type { Random } from '../../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../../actors/simulation/random.ts';
 import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
-import { JournalReader } from '../../../journal/journal-reader.ts';
-import { STORE_NAME } from '../../../journal/store-file.ts';
-import type { SimulatedDisk } from '../../../journal/testing/simulated-disk.ts';
 import type { Procedure } from '../../../log/procedure.ts';
+import { JournalReader } from '../../../store/journal-reader.ts';
+import { STORE_NAME } from '../../../store/store-file.ts';
+import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import type { MachineThread, SimulatedMachine } from './simulated-machine.ts';
 import { type ClientThread, type ProcessSetup, SimulatedProcess } from './simulated-process.ts';
 import type { StoreHistory } from './store-history.ts';

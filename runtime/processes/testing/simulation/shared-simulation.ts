@@ -2,23 +2,23 @@
  * Simulates a store that processes share, for one seed. The machine has several runs, each on the disk that
  * the previous run left. A run ends when the power fails, or when all processes are killed or have left.
  */
-import { Random } from '../../../../actors/testing/simulation/random.ts';
-import type { Marks } from '../../../../actors/testing/simulation/simulate-seeds.ts';
+import { Random } from '../../../../actors/simulation/random.ts';
+import type { Marks } from '../../../../actors/simulation/simulate-seeds.ts';
 import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { Flight } from '../../../../shared-memory/flight.ts';
-import { beginAppends } from '../../../journal/begin-appends.ts';
-import { fillFrom } from '../../../journal/disk-store.ts';
-import { FileReader } from '../../../journal/file-reader.ts';
-import { Mark, writeMark } from '../../../journal/header-marks.ts';
-import { JournalReader, type JournalVisitor } from '../../../journal/journal-reader.ts';
-import { openStore, STORE_NAME, type StoreFile } from '../../../journal/store-file.ts';
-import type { StoreShape } from '../../../journal/store-shape.ts';
-import { SimulatedDisk } from '../../../journal/testing/simulated-disk.ts';
-import { createStore, smallShape } from '../../../journal/testing/store-entries.ts';
 import { DEFAULT_TIMES } from '../../../log/client-options.ts';
 import { clientOn } from '../../../log/thread-client.ts';
-import { type GivenSizes, smallLog } from '../../../testing/simulation/small-log.ts';
+import { type GivenSizes, smallLog } from '../../../simulation/small-log.ts';
+import { beginAppends } from '../../../store/begin-appends.ts';
+import { fillFrom } from '../../../store/disk-store.ts';
+import { FileReader } from '../../../store/file-reader.ts';
+import { Mark, writeMark } from '../../../store/header-marks.ts';
+import { JournalReader, type JournalVisitor } from '../../../store/journal-reader.ts';
+import { openStore, STORE_NAME, type StoreFile } from '../../../store/store-file.ts';
+import type { StoreShape } from '../../../store/store-shape.ts';
+import { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
+import { createStore, smallShape } from '../../../store/testing/store-entries.ts';
 import { MachineRun } from './machine-run.ts';
 import { type Recorder, SimulatedMachine } from './simulated-machine.ts';
 import type { SimulatedProcess } from './simulated-process.ts';

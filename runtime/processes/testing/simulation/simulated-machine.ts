@@ -5,11 +5,11 @@
  * All threads share one stack. At each *point*, such as a file call, other threads may run nested inside the
  * current thread, which may also die there. A dead thread unwinds by an exception, and changes nothing more.
  */
-import type { Random } from '../../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../../actors/simulation/random.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
-import type { JournalFile } from '../../../journal/journal-folder.ts';
-import { STORE_NAME } from '../../../journal/store-file.ts';
-import type { SimulatedDisk } from '../../../journal/testing/simulated-disk.ts';
+import type { JournalFile } from '../../../store/journal-folder.ts';
+import { STORE_NAME } from '../../../store/store-file.ts';
+import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import type { MemberParts } from '../../store-member.ts';
 
 /** How many threads can be interrupted at once. */

@@ -1,5 +1,5 @@
 /** The operations of the application's threads in a simulated process. Each one checks its result. */
-import type { Random } from '../../../../actors/testing/simulation/random.ts';
+import type { Random } from '../../../../actors/simulation/random.ts';
 import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { EntryKind } from '../../../../shared-memory/entry-layout.ts';

@@ -1,0 +1,48 @@
+/**
+ * A thread of a simulated log: its record in the thread table, its flight, and the simulator actors that it
+ * hosts. When one of these actors dies, they all die.
+ */
+import type { ActorId } from '../../actors/message.ts';
+import { assert } from '../../shared-memory/assert.ts';
+import { Flight } from '../../shared-memory/flight.ts';
+import { NO_THREAD, type ThreadIndex, type ThreadTable } from '../../shared-memory/thread-table.ts';
+
+/** A flight that a dead thread never leaves. It ends only when the thread's exit is detected. */
+class MortalFlight extends Flight {
+  readonly #dies: () => boolean;
+
+  constructor(threads: ThreadTable, thread: ThreadIndex, dies: () => boolean) {
+    super(threads, thread);
+    this.#dies = dies;
+  }
+
+  override leave(): void {
+    if (!this.#dies()) super.leave();
+  }
+}
+
+export class SimulatedThread {
+  readonly index: ThreadIndex;
+  readonly incarnation: number;
+  readonly flight: Flight;
+  /** The simulator ids of the actors on this thread. */
+  readonly hosted = new Set<ActorId>();
+  /** Whether the thread has died. The log may not have detected this yet. */
+  dead = false;
+  /** Virtual time up to which the thread as a whole is stalled. */
+  stalledUntil = 0;
+
+  /** @param isAlive Asks the simulator whether an actor is alive. */
+  constructor(threads: ThreadTable, index: ThreadIndex, isAlive: (id: ActorId) => boolean) {
+    this.index = threads.claim(index, index + 1);
+    assert(this.index !== NO_THREAD, 'a thread has an index of its own');
+    this.incarnation = threads.incarnation(index);
+    threads.setActive(index, true);
+    this.flight = new MortalFlight(threads, index, () => this.dead || this.#isDying(isAlive));
+  }
+
+  #isDying(isAlive: (id: ActorId) => boolean): boolean {
+    for (const id of this.hosted) if (!isAlive(id)) return true;
+    return false;
+  }
+}

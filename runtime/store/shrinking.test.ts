@@ -1,0 +1,153 @@
+/** Tests that a store's file shrinks, and that no crash or failure during shrinking loses data. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Random } from '../../actors/simulation/random.ts';
+import { amount } from '../../shared-memory/testing/amounts.ts';
+import { BATCH_HEADER_BYTES } from './batch.ts';
+import { BatchWriter } from './batch-writer.ts';
+import { segmentOffset } from './segments.ts';
+import { isWorthShrinking, ShrinkSchedule, shrinkStep } from './shrinking.ts';
+import { STORE_NAME } from './store-file.ts';
+import { SimulatedDisk } from './testing/simulated-disk.ts';
+import { entryWith, payloadFor, smallShape } from './testing/store-entries.ts';
+import { StoreModel } from './testing/store-model.ts';
+import { StoreRun } from './testing/store-run.ts';
+
+const SHAPE = smallShape(2048);
+const SEEDS = amount('SEEDS', { short: 2, long: 30 });
+const IMAGES_PER_CALL = 4;
+
+const shrinking = suite('shrinking');
+
+interface Store {
+  readonly disk: SimulatedDisk;
+  readonly model: StoreModel;
+  readonly run: StoreRun;
+}
+
+function opened(disk = new SimulatedDisk(), model = new StoreModel()): Store {
+  const run = new StoreRun(disk, model, SHAPE);
+  run.open();
+  return { disk, model, run };
+}
+
+/** Writes batches of one entry each, and then trims all but the last `retained` of them. */
+function fill({ run }: Store, random: Random, batches: number, retained: number): void {
+  for (let i = 0; i < batches; i++) {
+    run.write([entryWith(run.writer.mark, new Uint8Array(200 + random.below(500)).fill(i))]);
+  }
+  run.write([], { trimMark: run.writer.mark - retained });
+}
+
+function mostlyFree(random: Random): Store {
+  const store = opened();
+  fill(store, random, 50, 10);
+  assert.ok(isWorthShrinking(store.run.writer.segments));
+  return store;
+}
+
+/** Shrinks the file, with random batches written between the steps. */
+function shrink({ run, model }: Store, random: Random): void {
+  const writeEmpty = (beginsSegment: boolean): void => {
+    const batch = new BatchWriter(BATCH_HEADER_BYTES);
+    const { trimMark } = model.synced;
+    const step = model.begin({ contents: [], trimmed: [], trimMark, window: 0 });
+    run.writer.write(batch, { trimMark, threads: step.serial, window: 0 }, beginsSegment);
+    model.settle(step);
+  };
+  while (!shrinkStep(run.writer, { writeEmpty, blocking: (call) => call() })) {
+    if (random.chance(0.3)) run.write([entryWith(run.writer.mark, new Uint8Array(900))]);
+  }
+}
+
+/** Opens and verifies the store, shrinks it or reuses its segments, then crashes and verifies again. */
+function recover(disk: SimulatedDisk, model: StoreModel, random: Random): void {
+  const store = opened(disk, model.copy());
+  if (random.chance(0.5)) shrink(store, random);
+  else fill(store, random, 12, 20);
+  opened(disk.crashed(random), store.model);
+}
+
+shrinking('leaves the segments in use and two more, also if they were moved before', () => {
+  const random = new Random(1);
+  const store = opened();
+  fill(store, random, 200, 60);
+  for (const retained of [60, 15, 0]) {
+    const { writer } = store.run;
+    store.run.write([], { trimMark: Math.max(writer.trimMark, writer.mark - retained) });
+    shrink(store, random);
+    const { segments } = opened(store.disk.crashed(random), store.model.copy()).run.writer;
+    assert.ok(segments.count <= segments.usedCount + 2);
+    assert.is(
+      store.disk.contents(STORE_NAME).length,
+      segmentOffset(segments.count, SHAPE.segmentBytes),
+    );
+  }
+});
+
+shrinking('loses nothing in a crash before any call', () => {
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const random = new Random(seed);
+    const store = mostlyFree(random);
+    const { disk, model } = store;
+    disk.calls.shortWrites = seed % 2 === 0 ? random.fork('short writes') : undefined;
+    disk.calls.before = () => {
+      recover(disk.restarted(), model, random);
+      for (let i = 0; i < IMAGES_PER_CALL; i++) recover(disk.crashed(random), model, random);
+    };
+    shrink(store, random);
+    assert.is(disk.calls.counts.truncate, 1);
+  }
+});
+
+shrinking('loses nothing if any call fails', () => {
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    for (let call = 1, hasFailed = true; hasFailed; call++) {
+      const random = new Random(seed);
+      const store = mostlyFree(random);
+      store.disk.calls.fail({ code: 'EIO', call });
+      try {
+        shrink(store, random);
+        hasFailed = false;
+      } catch (error) {
+        assert.is((error as NodeJS.ErrnoException).code, 'EIO');
+      }
+      for (let i = 0; i < IMAGES_PER_CALL; i++)
+        recover(store.disk.restarted(), store.model, random);
+      recover(store.disk.crashed(random), store.model, random);
+    }
+  }
+});
+
+shrinking('stops under a steady workload, and resumes when the file is nearly empty', () => {
+  const schedule = new ShrinkSchedule();
+  let [count, nowMs] = [0, 0];
+  const shrinksAt: number[] = [];
+  const step = (usedCount: number): void => {
+    count = Math.max(count, usedCount + 1);
+    nowMs += 1000;
+    if (!schedule.isDue({ count, usedCount }, nowMs)) return;
+    count = usedCount + 2;
+    schedule.finished({ count, usedCount });
+    shrinksAt.push(nowMs);
+  };
+  for (let cycle = 0; cycle < 100; cycle++) for (let used = 20; used < 80; used++) step(used);
+  assert.ok(shrinksAt.length <= 3, `shrinks at ${shrinksAt}`);
+  for (let i = 0; i < 2; i++) step(3);
+  assert.is(count, 5);
+});
+
+shrinking('is not needed to write a batch without entries on a full disk', () => {
+  const { disk, model, run } = opened();
+  const largest = entryWith(0, new Uint8Array(payloadFor(SHAPE.segmentBytes - BATCH_HEADER_BYTES)));
+  run.write([largest]);
+  disk.calls.fail({ code: 'ENOSPC', calls: ['write'], call: 1 });
+  assert.throws(() => run.write([largest]), /ENOSPC/);
+  disk.calls.fail({ code: 'ENOSPC', calls: ['write'], call: 1 });
+  run.write([]);
+  assert.is(run.writer.segments.count, 2);
+  assert.ok(run.writer.left < SHAPE.segmentBytes - 2 * BATCH_HEADER_BYTES, 'a reserve remains');
+  opened(disk.restarted(), model);
+});
+
+shrinking.run();
