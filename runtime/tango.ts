@@ -22,7 +22,7 @@ import type {
 import { type Change, type ChangesOptions, readChanges } from './objects/history/change-feed.ts';
 import { type ObjectsAt, Snapshot } from './objects/history/history.ts';
 import type { CallSteps } from './objects/playback/call-steps.ts';
-import { Follower } from './objects/playback/follower.ts';
+import { IdlePlayback } from './objects/playback/idle-playback.ts';
 import { Views } from './objects/views.ts';
 import type { MigrateOptions, UntilOptions } from './options/call-options.ts';
 import { checkDirectory, type OpenOptions } from './options/open-options.ts';
@@ -53,7 +53,7 @@ export class Tango implements AsyncDisposable {
   readonly #parts: TangoParts;
   readonly #openState: OpenState;
   readonly #views: Views;
-  readonly #follower: Follower;
+  readonly #follower: IdlePlayback;
   /** @internal */
   protected readonly stateSizes: StateSizes;
   /** This connection's entry in the detection of waits that can never end (log/endless-waits.ts). */
@@ -88,7 +88,7 @@ export class Tango implements AsyncDisposable {
       compactAt: handle.compactAt,
       types,
     });
-    this.#follower = new Follower(link.client, this.#views);
+    this.#follower = new IdlePlayback(link.client, this.#views);
     this.stateSizes = new StateSizes(this.#views);
     this.#waitingClient = {
       log: handle.registrar.path,

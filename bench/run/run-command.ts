@@ -24,8 +24,8 @@ import { runLogJob } from './log/log-job.ts';
 import { OPENING_BALANCE } from './money/bank.ts';
 import { MONEY_ENTRY_BYTES, runMoneyJob } from './money/money-job.ts';
 import { OtherLoad } from './other-load.ts';
-import { LINKS, type Link, type LinkReport, type RunOptions } from './run-job.ts';
 import { formatHeader, summarise } from './run-report.ts';
+import { LINKS, type Link, type LinkReport, type RunOptions } from './stress-run.ts';
 
 const LOG_BYTES: Bounds = { min: UNIT_BYTES_MIN, max: 2 ** 30 };
 const DEFAULT_LOG_BYTES = 256 * 2 ** 20;

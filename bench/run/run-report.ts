@@ -3,7 +3,7 @@ import { count } from '../../common/text/counts.ts';
 import { describeMachine, readMachine } from '../../common/text/machine.ts';
 import { showBytes } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
-import type { Link, LinkReport, RunOptions } from './run-job.ts';
+import type { Link, LinkReport, RunOptions } from './stress-run.ts';
 
 /** Formats the header. `what` holds the phrases that describe the workload. */
 export function formatHeader(

@@ -14,9 +14,9 @@ import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../lo
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Views } from '../objects/views.ts';
 import type { OpenOptions } from '../options/open-options.ts';
+import type { SharedFileClient } from '../processes/shared-file-client.ts';
 import type { SharedStore } from '../processes/shared-store.ts';
 import type { SharedStoreLocation } from '../processes/store-access.ts';
-import type { StoreGateway } from '../processes/store-gateway.ts';
 import type { DirectoryLock } from '../store/directory-lock.ts';
 import type { Recovered } from '../store/disk-store.ts';
 import { isFull } from '../store/journal-folder.ts';
@@ -127,16 +127,16 @@ export async function connectToSharedDisk(
   recovered?: Recovered,
 ): Promise<BackendClient> {
   assert(sharedStore !== undefined, 'the handle must say where the store is');
-  const [{ openStoreAccess }, { StoreGateway }, { statsOf }] = await Promise.all([
+  const [{ openStoreAccess }, { SharedFileClient }, { statsOf }] = await Promise.all([
     import('../processes/store-access.ts'),
-    import('../processes/store-gateway.ts'),
+    import('../processes/shared-file-client.ts'),
     import('../store/process-files.ts'),
   ]);
   const access = await openStoreAccess(sharedStore);
   const linkOptions: BackendClient['linkOptions'] = {
     waitsForDisk,
-    gateway: (client) => new StoreGateway(client, access),
-    ownStep: (client) => client.gateway as StoreGateway,
+    gateway: (client) => new SharedFileClient(client, access),
+    ownStep: (client) => client.gateway as SharedFileClient,
   };
   return new SharedDiskClient(memory, linkOptions, recovered, () =>
     access.processes().map(statsOf),

@@ -6,7 +6,7 @@
  * application threads (*callers*) can write batches themselves (caller-step.ts). If the journal's thread
  * dies, a new journal reads the file to find where to continue.
  *
- * A shared store has no journal. See runtime/processes/store-keeper.ts.
+ * A shared store has no journal. See runtime/processes/file-maintainer.ts.
  */
 
 import type { Actor, ActorContext } from '../../actors/actor.ts';

@@ -15,11 +15,11 @@ import { URGENT } from '../../actors/sequencer.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { AppendClient, AppendOperation } from './append-operation.ts';
 import { NO_ANSWER } from './procedure.ts';
-import { type Operation, Window } from './procedure-runs.ts';
+import { ConcurrencyLimit, type Operation } from './procedure-runs.ts';
 import type { RequestHandler } from './request-table.ts';
 
 /** The caller of a batch whose entries must get ascending positions. Exactly one method is called, once. */
-export interface OrderKeeper {
+export interface OrderedBatchListener {
   /** Called after every append of the batch has completed. */
   batchDone(): void;
   /** Called if the appends have to continue one at a time. None of them has completed. */
@@ -37,7 +37,7 @@ export class AppendBatcher {
    * Appends have their own window, so that procedures that wait for appends cannot block them. Their messages
    * may fill at most half a mailbox.
    */
-  readonly window = new Window(MAILBOX_WORDS / 2);
+  readonly window = new ConcurrencyLimit(MAILBOX_WORDS / 2);
   readonly client: AppendClient;
   readonly #entriesMax: number;
   #next: AppendOperation[] = [];
@@ -63,7 +63,7 @@ export class AppendBatcher {
   }
 
   /** Starts a batch of its own for `appends`, after the appends that were added earlier. */
-  addInOrder(appends: readonly AppendOperation[], keeper: OrderKeeper): void {
+  addInOrder(appends: readonly AppendOperation[], keeper: OrderedBatchListener): void {
     if (this.#failure !== undefined) return keeper.batchFailed(this.#failure);
     this.#startNext();
     this.#start(appends, keeper);
@@ -88,7 +88,7 @@ export class AppendBatcher {
     this.#start(appends, undefined);
   }
 
-  #start(appends: readonly AppendOperation[], keeper: OrderKeeper | undefined): void {
+  #start(appends: readonly AppendOperation[], keeper: OrderedBatchListener | undefined): void {
     this.#awaitingTokens++;
     this.window.enter(new AppendBatch(this, appends, keeper));
   }
@@ -101,10 +101,14 @@ class AppendBatch implements Operation, RequestHandler {
   readonly #batcher: AppendBatcher;
   readonly #client: AppendClient;
   readonly #appends: readonly AppendOperation[];
-  readonly #keeper: OrderKeeper | undefined;
+  readonly #keeper: OrderedBatchListener | undefined;
   #epoch = 0;
 
-  constructor(batcher: AppendBatcher, appends: readonly AppendOperation[], keeper?: OrderKeeper) {
+  constructor(
+    batcher: AppendBatcher,
+    appends: readonly AppendOperation[],
+    keeper?: OrderedBatchListener,
+  ) {
     this.#batcher = batcher;
     this.#client = batcher.client;
     this.#appends = appends;
@@ -196,9 +200,13 @@ class AppendBatch implements Operation, RequestHandler {
 class ChainWrite implements RequestHandler {
   readonly #client: AppendClient;
   readonly #appends: readonly AppendOperation[];
-  readonly #keeper: OrderKeeper | undefined;
+  readonly #keeper: OrderedBatchListener | undefined;
 
-  constructor(client: AppendClient, appends: readonly AppendOperation[], keeper?: OrderKeeper) {
+  constructor(
+    client: AppendClient,
+    appends: readonly AppendOperation[],
+    keeper?: OrderedBatchListener,
+  ) {
     this.#client = client;
     this.#appends = appends;
     this.#keeper = keeper;
@@ -246,7 +254,7 @@ class ChainWrite implements RequestHandler {
 function continueSeparately(
   client: AppendClient,
   appends: readonly AppendOperation[],
-  keeper: OrderKeeper | undefined,
+  keeper: OrderedBatchListener | undefined,
 ): void {
   if (keeper !== undefined) keeper.batchInterrupted(appends);
   else for (const append of appends) client.finish(append);

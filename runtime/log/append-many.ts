@@ -10,7 +10,7 @@ import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT, EntryKind } from '../../shared-memory/entry-layout.ts';
 import { alignUp } from '../../shared-memory/words.ts';
-import type { OrderKeeper } from './append-batch.ts';
+import type { OrderedBatchListener } from './append-batch.ts';
 import type { AppendOperation } from './append-operation.ts';
 import { finishInOrder } from './append-procedure.ts';
 import type { Completion } from './deferred.ts';
@@ -22,7 +22,7 @@ import { pause } from './procedure.ts';
 const SLICE_ENTRIES_MAX = 1024;
 const SLICE_BYTES_MAX = 256 * 1024;
 
-export class AppendMany implements OrderKeeper {
+export class AppendMany implements OrderedBatchListener {
   /** The positions of the leading payloads that are known to be in the log. */
   readonly positions: Position[] = [];
   readonly #client: LogClient;

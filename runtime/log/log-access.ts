@@ -39,7 +39,7 @@ export interface AppendRequest {
 
 /**
  * The calls through which a thread changes a log that other processes share. See
- * runtime/cluster/gateway-calls.ts for etcd, and runtime/processes/store-gateway.ts for a shared store.
+ * runtime/cluster/gateway-calls.ts for etcd, and runtime/processes/shared-file-client.ts for a shared store.
  */
 export interface GatewayCalls {
   /** The additional calls that only a shared store supports. */
@@ -78,7 +78,7 @@ export const RESERVED_MS_MAX = 1000;
 export interface SharedStoreCalls extends FastAppender {
   /**
    * The number of reads that wait for this thread's earlier changes. Those changes then time out early if a
-   * process is frozen (runtime/processes/write-turns.ts).
+   * process is frozen (runtime/processes/file-lock.ts).
    */
   waitingReads: number;
   /** Like GatewayCalls.sync(), but returns false instead of waiting. */

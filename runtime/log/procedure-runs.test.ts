@@ -1,10 +1,14 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Operation, Window } from './procedure-runs.ts';
+import { ConcurrencyLimit, type Operation } from './procedure-runs.ts';
 
 const windows = suite('operation window');
 
-function entered(window: Window, size: number, begin: (self: Operation) => void): Operation {
+function entered(
+  window: ConcurrencyLimit,
+  size: number,
+  begin: (self: Operation) => void,
+): Operation {
   const operation: Operation = {
     size,
     inWindow: false,
@@ -16,7 +20,7 @@ function entered(window: Window, size: number, begin: (self: Operation) => void)
 }
 
 windows('starts operations in order while they fit, and never starts one that has failed', () => {
-  const window = new Window(4);
+  const window = new ConcurrencyLimit(4);
   const begun: number[] = [];
   const enter = (size: number) => entered(window, size, () => begun.push(size));
   const [first] = [3, 2, 1, 4].map(enter);
@@ -31,7 +35,7 @@ windows('starts operations in order while they fit, and never starts one that ha
 windows(
   'does not overflow the stack on a long queue of operations that complete synchronously',
   () => {
-    const window = new Window(1);
+    const window = new ConcurrencyLimit(1);
     const first = entered(window, 1, () => {});
     let ended = 0;
     const end = (self: Operation): void => {

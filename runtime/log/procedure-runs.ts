@@ -28,7 +28,7 @@ export interface Performer {
 }
 
 /** A flow-control window that bounds a client's use of mailboxes. Operations that do not fit are queued. */
-export class Window {
+export class ConcurrencyLimit {
   readonly #waiting = new Queue<Operation>();
   #freeCapacity: number;
   /** The queued operation that leave() is currently starting. */

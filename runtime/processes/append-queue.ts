@@ -10,7 +10,7 @@ import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { Queue } from '../log/queue.ts';
 import { TimeSlice } from '../log/time-slices.ts';
-import type { WriteTurns } from './write-turns.ts';
+import type { FileLock } from './file-lock.ts';
 
 interface QueuedAppend {
   readonly entry: AppendRequest;
@@ -22,13 +22,13 @@ interface QueuedAppend {
 
 export class AppendQueue {
   readonly #client: LogClient;
-  readonly #turns: WriteTurns;
+  readonly #turns: FileLock;
   readonly #append: (entry: AppendRequest) => Position;
   readonly #queue = new Queue<QueuedAppend>();
   #isRunning = false;
 
   /** @param append Appends an entry with the write lock, or returns DECLINED if it has to be called again. */
-  constructor(client: LogClient, turns: WriteTurns, append: (entry: AppendRequest) => Position) {
+  constructor(client: LogClient, turns: FileLock, append: (entry: AppendRequest) => Position) {
     this.#client = client;
     this.#turns = turns;
     this.#append = append;

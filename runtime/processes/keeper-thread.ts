@@ -7,9 +7,9 @@ import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes } from '../log/client-options.ts';
 import { clientOn } from '../log/thread-client.ts';
 import { repair } from '../recovery/repair.ts';
+import { FileMaintainer } from './file-maintainer.ts';
+import { SharedFileClient } from './shared-file-client.ts';
 import { openStoreAccess, type SharedStoreLocation } from './store-access.ts';
-import { StoreGateway } from './store-gateway.ts';
-import { StoreKeeper } from './store-keeper.ts';
 
 /** Opens the store, and returns the function that creates the keeper on the backend thread. */
 export async function loadKeeper(
@@ -24,9 +24,9 @@ export async function loadKeeper(
       thread,
       times,
       repair,
-      gateway: (own) => new StoreGateway(own, access),
+      gateway: (own) => new SharedFileClient(own, access),
     });
-    const actor = new StoreKeeper(client, client.gateway as StoreGateway, access);
+    const actor = new FileMaintainer(client, client.gateway as SharedFileClient, access);
     return {
       specs: [{ id: clientActor(thread), actor }],
       adopt: () => undefined,

@@ -30,10 +30,10 @@ import { directoryError, type StoreDirectory } from '../store/store-directory.ts
 import type { StoreFile } from '../store/store-file.ts';
 import { openWriteLock, type StoreLock, type WriteLock } from '../store/store-lock.ts';
 import { waitForDirectory } from '../store/wait-for-directory.ts';
+import { blockedError } from './file-lock.ts';
 import { ProcessWatch, recordOf } from './process-watch.ts';
 import type { SharedStoreLocation } from './store-access.ts';
 import { nextProcessNumber, StoreMember, setProcessNumber } from './store-member.ts';
-import { blockedError } from './write-turns.ts';
 
 /** How long close() waits for the write lock. Without the lock, it only flushes the file. */
 const CLOSE_LOCK_MS = 200;

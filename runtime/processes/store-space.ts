@@ -8,8 +8,8 @@ import type { LogClient } from '../log/log-client.ts';
 import { GrowthLimit } from '../store/growth-limit.ts';
 import { type JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
 import { ShrinkSchedule } from '../store/shrinking.ts';
+import type { SharedFileClient } from './shared-file-client.ts';
 import type { StoreAccess } from './store-access.ts';
-import type { StoreGateway } from './store-gateway.ts';
 
 /** How often the free space of the disk is measured while no process writes. */
 const IDLE_MEASURE_MS = 500;
@@ -18,7 +18,7 @@ const SHRINK_STEPS_MAX = 2;
 
 export class StoreSpace {
   readonly #client: LogClient;
-  readonly #gateway: StoreGateway;
+  readonly #gateway: SharedFileClient;
   readonly #access: StoreAccess;
   readonly #growth: GrowthLimit;
   readonly #shrinking = new ShrinkSchedule();
@@ -27,7 +27,7 @@ export class StoreSpace {
   /** The last batch and the time at the last measurement of the free space. */
   #measured = { number: -1, ms: 0 };
 
-  constructor(client: LogClient, gateway: StoreGateway, access: StoreAccess) {
+  constructor(client: LogClient, gateway: SharedFileClient, access: StoreAccess) {
     this.#client = client;
     this.#gateway = gateway;
     this.#access = access;

@@ -126,7 +126,7 @@ export class StoreWriter {
 
   /**
    * Writes the end mark (batch.ts), to restore a missing mark or to change its reservation: how long other
-   * writers leave the next batch to this thread (write-turns.ts).
+   * writers leave the next batch to this thread (file-lock.ts).
    */
   writeEndMark(reservedMs = 0): void {
     const { store, cursor } = this.#parts;

@@ -1,5 +1,5 @@
 /** Builds a map's indexes for the entries that a restore or a rebase is about to install. */
-import type { Follower, ViewEntries } from '../tables/table-access.ts';
+import type { IndexBuilder, ViewEntries } from '../tables/table-access.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
 
@@ -12,7 +12,7 @@ export function indexFollower<K, V>(
   next: ViewEntries<K, unknown>,
   decode: (stored: unknown) => V,
   install: () => void,
-): Follower<K> {
+): IndexBuilder<K> {
   return {
     *build() {
       if (next.rows !== undefined) yield* indexes.load({ entries: next.rows.table, decode });

@@ -23,7 +23,7 @@ import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
 import type { MapChange } from '../base/change-types.ts';
 import { contentOf, forReader, toStored } from '../base/stored-value.ts';
-import type { Follower, ViewEntries } from '../tables/table-access.ts';
+import type { IndexBuilder, ViewEntries } from '../tables/table-access.ts';
 import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
 import { tryApplyEncodedSet } from './encoded-set.ts';
 import { indexFollower } from './index-follower.ts';
@@ -359,7 +359,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** Prepares the indexes for entries that are about to replace the current entries. */
-  #follow(next: ViewEntries<K, StoredValue>): Follower<K> | undefined {
+  #follow(next: ViewEntries<K, StoredValue>): IndexBuilder<K> | undefined {
     const indexes = this.newIndexes(next);
     if (indexes === undefined) return undefined;
     const decode = (stored: StoredValue): V => this.decoded(stored);

@@ -10,14 +10,14 @@ import { type Change, ChangeRecorder } from './change-recorder.ts';
 import { EntryTable } from './entry-table.ts';
 import { Overlay } from './overlay.ts';
 import { SortedOverlay } from './sorted-overlay.ts';
-import { DELETED, type Follower, type ViewEntries } from './table-access.ts';
+import { DELETED, type IndexBuilder, type ViewEntries } from './table-access.ts';
 
 /** The object that owns the entries. They are a plain collection while it is small, and else an Overlay. */
 export interface TableHost<K, V> {
   entries(): ViewEntries<K, V>;
   replace(next: ViewEntries<K, V>): void;
   /** See Follow in table-access.ts. */
-  follow?(next: ViewEntries<K, V>): Follower<K> | undefined;
+  follow?(next: ViewEntries<K, V>): IndexBuilder<K> | undefined;
 }
 
 /** The number of entries or changes that one step handles. */
@@ -100,7 +100,7 @@ function attach<K, V>(host: TableHost<K, V>, recorder: ChangeRecorder<K>): void 
 function* catchUp<K, V>(
   recorder: ChangeRecorder<K>,
   next: ViewEntries<K, V>,
-  follower: Follower<K> | undefined,
+  follower: IndexBuilder<K> | undefined,
 ): Iterable<void> {
   let budget = STEP_ITEMS_MAX;
   function* endStep(): Iterable<void> {
@@ -129,7 +129,7 @@ const NO_STEPS: readonly undefined[] = [];
 function replay<K, V>(
   change: Change<K>,
   next: ViewEntries<K, V>,
-  follower: Follower<K> | undefined,
+  follower: IndexBuilder<K> | undefined,
 ): Iterable<void> {
   switch (change.kind) {
     case 'key': {
@@ -153,7 +153,7 @@ function* deleteRanks<K, V>(
   next: RankedEntries<K, V>,
   from: number,
   to: number,
-  follower: Follower<K> | undefined,
+  follower: IndexBuilder<K> | undefined,
 ): Iterable<void> {
   const before = follower && next.cursor();
   next.deleteRanks(from, to);

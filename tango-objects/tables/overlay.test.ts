@@ -14,7 +14,7 @@ import type { KeyRange } from '../map/key-range.ts';
 import { nextDeadline } from '../map/map-growth.ts';
 import { isRanked, type RankedEntries } from '../map/ranked-cursor.ts';
 import { type Cursor, type HeapEntries, mapCursor, NEVER } from '../map/versioned-entries.ts';
-import type { Follower, ViewEntries } from './table-access.ts';
+import type { IndexBuilder, ViewEntries } from './table-access.ts';
 import { EntryTableHooks } from './table-hooks.ts';
 import { TABLE_BYTES_MAX } from './table-layout.ts';
 
@@ -179,7 +179,7 @@ class Comparison {
   }
 
   /** Tracks the versions of the new entries only through the calls that a follower receives. */
-  #follow(next: Entries): Follower<unknown> {
+  #follow(next: Entries): IndexBuilder<unknown> {
     const versionsOf = (entries: Entries) =>
       new Map(mapCursor(entries.cursor(), ({ key, version }) => [keyIdOf(key), version] as const));
     let versions = new Map<unknown, number>();

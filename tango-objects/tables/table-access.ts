@@ -53,7 +53,7 @@ export interface ViewEntries<K, V> extends VersionedEntries<K, V> {
  * The methods are called in the order below, and never during speculation. A rebase may be abandoned at any
  * step, and the view continues to use its old entries and derived data until switchOver().
  */
-export interface Follower<K> {
+export interface IndexBuilder<K> {
   /** Processes the new entries in short steps. They do not change until the last step is over. */
   build(): Iterable<void>;
   /** Called AFTER a key of the new entries was set, touched or deleted, for each change since the mark. */
@@ -65,4 +65,4 @@ export interface Follower<K> {
 }
 
 /** Creates the follower for `next`, which is the very object that the view uses after the switch. */
-export type Follow<K> = (next: ViewEntries<K, unknown>) => Follower<K> | undefined;
+export type Follow<K> = (next: ViewEntries<K, unknown>) => IndexBuilder<K> | undefined;

@@ -52,7 +52,7 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Copies the compiled sources, for tests.
   'runtime/testing/simulation/mutant-copy.ts',
   // Detects threads whose event loop is blocked.
-  'runtime/objects/playback/follower.ts',
+  'runtime/objects/playback/idle-playback.ts',
   'runtime/objects/sessions/sessions.ts',
   // Polls the tail while a program reads the memory statistics.
   'runtime/stats/state-sizes.ts',

@@ -13,9 +13,9 @@ import {
   type LinkReport,
   openRunLog,
   type ProgressParts,
-  RunJob,
   type RunOptions,
-} from '../run-job.ts';
+  StressRun,
+} from '../stress-run.ts';
 import {
   type Appended,
   COUNTER_NAMES,
@@ -46,7 +46,7 @@ export async function runLogJob(
   return job.report();
 }
 
-class LogJob extends RunJob<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
+class LogJob extends StressRun<LogLoadControl, LogWorkload, typeof COUNTER_NAMES> {
   readonly #options: LogRunOptions;
   /** The incarnation under which each load thread writes. See scanLog. */
   readonly #incarnations = new Map<number, number>();

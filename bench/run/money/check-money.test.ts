@@ -9,7 +9,7 @@ import {
   checkTransfers,
   type RoundState,
 } from './check-money.ts';
-import { type KnownTransfer, TransferJournal, TransferState } from './transfer-journal.ts';
+import { type KnownTransfer, TransferRecord, TransferState } from './transfer-record.ts';
 
 const BOOKS: Books = {
   sum: 3000,
@@ -114,13 +114,13 @@ money('detects a transfer that was applied twice', () => {
 });
 
 money('a journal exposes each transfer and its outcome through shared memory', () => {
-  const journal = TransferJournal.allocate(3, 100);
+  const journal = TransferRecord.allocate(3, 100);
   const first = journal.begin(4, 5, 60);
   const second = journal.begin(5, 6, 70);
   assert.ok(first !== undefined && second !== undefined && second.id === first.id + 1);
   journal.end(first, MOVED);
   assert.equal(
-    [...new TransferJournal(3, journal.buffer)],
+    [...new TransferRecord(3, journal.buffer)],
     [
       { ...first, state: MOVED },
       { ...second, state: BEGUN },
@@ -129,7 +129,7 @@ money('a journal exposes each transfer and its outcome through shared memory', (
   while (journal.begin(1, 2, 3) !== undefined);
   const known = [...journal];
   assert.is(new Set(known.map(({ id }) => id)).size, 100);
-  assert.ok(TransferJournal.allocate(4, 100).begin(1, 2, 3)!.id > known[known.length - 1].id);
+  assert.ok(TransferRecord.allocate(4, 100).begin(1, 2, 3)!.id > known[known.length - 1].id);
 });
 
 money.run();

@@ -8,7 +8,7 @@
  *   checkBalances    at any point in a round, the balances match the recorded transfers
  */
 import { type Books, OPENING_BALANCE } from './bank.ts';
-import { type KnownTransfer, TransferState } from './transfer-journal.ts';
+import { type KnownTransfer, TransferState } from './transfer-record.ts';
 
 function mismatchError(where: string, expected: string, found: unknown): Error {
   return new Error(`${where}: expected ${expected}, found ${found}`);

@@ -1,7 +1,7 @@
 /**
  * The `money` workload: threads transfer money between accounts in transactions, while audits check the
  * total. Unless faults are disabled, one load thread is killed halfway. A round ends when the time is up,
- * when a thread's TransferJournal is full, or on a signal.
+ * when a thread's TransferRecord is full, or on a signal.
  */
 
 import { extname } from 'node:path';
@@ -15,9 +15,9 @@ import {
   type LinkReport,
   openRunLog,
   type ProgressParts,
-  RunJob,
   type RunOptions,
-} from '../run-job.ts';
+  StressRun,
+} from '../stress-run.ts';
 import { Bank, type Books, type MoneyWorkload, OPENING_BALANCE } from './bank.ts';
 import {
   checkBalances,
@@ -27,7 +27,7 @@ import {
   checkTransfers,
 } from './check-money.ts';
 import { COUNTER_NAMES, type MoneyLoadControl } from './money-load.ts';
-import { JOURNAL_TRANSFERS_MAX, TransferJournal } from './transfer-journal.ts';
+import { JOURNAL_TRANSFERS_MAX, TransferRecord } from './transfer-record.ts';
 
 type MoneyRunOptions = RunOptions & MoneyWorkload;
 
@@ -75,7 +75,7 @@ function whileOpening<T>({ directory }: RunOptions, task: () => Promise<T>): Pro
   return directory === undefined ? task() : withProgress('opening the store', task);
 }
 
-class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NAMES> {
+class MoneyJob extends StressRun<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NAMES> {
   readonly #bank: Bank;
   readonly #options: MoneyRunOptions;
   readonly #rate = new RateMeter();
@@ -84,7 +84,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   /** The number of transfers per journal, chosen so that the transfers of one round fit in the log. */
   readonly #journalTransfers: number;
   /** The journals of this round. */
-  #journals: TransferJournal[] = [];
+  #journals: TransferRecord[] = [];
   #journalCount = 0;
   /** Each thread's current load() call. */
   #loading: Promise<void>[] = [];
@@ -200,7 +200,7 @@ class MoneyJob extends RunJob<MoneyLoadControl, MoneyWorkload, typeof COUNTER_NA
   }
 
   #load(thread: number, onEnd: () => void): void {
-    const journal = TransferJournal.allocate(this.#journalCount++, this.#journalTransfers);
+    const journal = TransferRecord.allocate(this.#journalCount++, this.#journalTransfers);
     this.#journals.push(journal);
     const { number, buffer } = journal;
     const loading = this.threads.call(thread, (control) => control.load(number, buffer));

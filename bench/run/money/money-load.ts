@@ -7,7 +7,7 @@ import { TangoError } from '../../../index.ts';
 import { Load, type LoadContext, type RunThreadControl } from '../serve-load.ts';
 import { Bank, type Books, type MoneyWorkload, type Transfer } from './bank.ts';
 import { checkBalances, checkBooks } from './check-money.ts';
-import { TransferJournal, TransferState } from './transfer-journal.ts';
+import { TransferRecord, TransferState } from './transfer-record.ts';
 
 /**
  * `moved`, `declined` and `conflicts` count the transfers that ended in the corresponding TransferState.
@@ -23,7 +23,7 @@ export interface PastAudit {
   readonly position: number;
   /** The balances at the beginning of the round. */
   readonly before: ReadonlyMap<number, number>;
-  readonly journals: readonly Pick<TransferJournal, 'number' | 'buffer'>[];
+  readonly journals: readonly Pick<TransferRecord, 'number' | 'buffer'>[];
 }
 
 const AMOUNT_MAX = 100;
@@ -47,7 +47,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
    * resolves.
    */
   async load(number: number, buffer: SharedArrayBuffer): Promise<void> {
-    const journal = new TransferJournal(number, buffer);
+    const journal = new TransferRecord(number, buffer);
     const tellers = Array.from({ length: this.context.workload.window }, (_, i) => i);
     await this.loadUntilPause(() => tellers.map((teller) => this.#runTeller(teller, journal)));
   }
@@ -70,14 +70,12 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
     }
     checkBooks(past.read(), workload.accounts, where);
     const balances = new Map(past.accounts);
-    const known = journals.flatMap(({ number, buffer }) => [
-      ...new TransferJournal(number, buffer),
-    ]);
+    const known = journals.flatMap(({ number, buffer }) => [...new TransferRecord(number, buffer)]);
     checkBalances(known, { before, balances, transfers: past.transfers }, where);
     return true;
   }
 
-  async #runTeller(teller: number, journal: TransferJournal): Promise<void> {
+  async #runTeller(teller: number, journal: TransferRecord): Promise<void> {
     for (let count = 1; this.isLoading; count++) {
       const [from, to] = this.#pickAccounts();
       const transfer = journal.begin(from, to, 1 + Math.floor(Math.random() * AMOUNT_MAX));
@@ -87,7 +85,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
     }
   }
 
-  async #move(transfer: Transfer, teller: number, journal: TransferJournal): Promise<void> {
+  async #move(transfer: Transfer, teller: number, journal: TransferRecord): Promise<void> {
     const { tango, counters } = this.context;
     const startMs = performance.now();
     let isMoved = false;

@@ -4,7 +4,7 @@
  * A transaction creates the batch's key only if the key does not exist, so a repeated attempt changes
  * nothing. A trim deletes the key, however, and an attempt that arrived after the trim would create it
  * again. The transaction therefore also requires that the base, the key that every trim updates, is
- * unchanged (Follower.guards). If it has changed, the process follows the log up to the trim. It then knows
+ * unchanged (watcher.guards). If it has changed, the process follows the log up to the trim. It then knows
  * whether the batch was appended, unless batches were trimmed before it saw them.
  *
  * The transaction also requires that the process still has the `live` key that it had when the append
@@ -17,7 +17,7 @@ import { type LogEnd, readLinearizable } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, leaseExpiredFailure } from './etcd-failure.ts';
 import { Target } from './etcd-messages.ts';
-import type { Follower, OwnAppend } from './follower.ts';
+import type { EtcdWatcher, OwnAppend } from './etcd-watcher.ts';
 import { type Membership, randomId } from './membership.ts';
 
 interface SendResult {
@@ -29,7 +29,7 @@ interface SendResult {
 
 export class Appender {
   readonly #client: EtcdClient;
-  readonly #follower: Follower;
+  readonly #follower: EtcdWatcher;
   readonly #membership: Membership;
   /**
    * Identifies this appender in batch keys. It is random because a counter in etcd would repeat after
@@ -39,7 +39,7 @@ export class Appender {
   /** The number of batches that this appender has started to append. */
   #batchCount = 0;
 
-  constructor(client: EtcdClient, follower: Follower, membership: Membership) {
+  constructor(client: EtcdClient, follower: EtcdWatcher, membership: Membership) {
     this.#client = client;
     this.#follower = follower;
     this.#membership = membership;

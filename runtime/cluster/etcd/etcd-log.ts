@@ -14,7 +14,7 @@ import { CopiedLog } from './copied-log.ts';
 import { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, leaseExpiredFailure } from './etcd-failure.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd-options.ts';
-import { Follower } from './follower.ts';
+import { EtcdWatcher } from './etcd-watcher.ts';
 import { FORMAT } from './log-keys.ts';
 import { Membership, reserveProcessNumber } from './membership.ts';
 import { checkVersion, openPrefix, readMeta, type ShapeCheck } from './prefix.ts';
@@ -125,7 +125,7 @@ class EtcdLog implements ClusterLog {
   readonly batchBytesMax = BATCH_BYTES_MAX;
   readonly #client: EtcdClient;
   readonly #membership: Membership;
-  readonly #follower: Follower;
+  readonly #follower: EtcdWatcher;
   readonly #appender: Appender;
   readonly #trimmer: Trimmer;
   readonly #marks: SharedRead<LogEnd>;
@@ -137,7 +137,7 @@ class EtcdLog implements ClusterLog {
     this.process = membership.process;
     this.#client = client;
     this.#membership = membership;
-    this.#follower = new Follower(client, {
+    this.#follower = new EtcdWatcher(client, {
       onProcesses: (alive, revision) => membership.onProcesses(alive, revision),
       ended: () => void this.close(),
     });

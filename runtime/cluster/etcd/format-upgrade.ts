@@ -47,7 +47,7 @@ export async function upgradeFormat(
 }
 
 /**
- * Returns the operations that replace the base. Because a watch can miss events (see follower.ts), the
+ * Returns the operations that replace the base. Because a watch can miss events (see etcd-watcher.ts), the
  * upgrade also counts as a trimmed batch. A follower that has missed it finds a gap before the next batch,
  * and reads the keys again.
  */

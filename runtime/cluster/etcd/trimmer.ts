@@ -7,17 +7,17 @@ import { OPERATIONS_MAX, splitIfTooLarge } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { EtcdFailure, Status } from './etcd-failure.ts';
 import { COMPACT } from './etcd-messages.ts';
-import type { BatchLocation, Follower } from './follower.ts';
+import type { BatchLocation, EtcdWatcher } from './etcd-watcher.ts';
 import { encodeBase } from './log-keys.ts';
 
 export class Trimmer {
   readonly #client: EtcdClient;
-  readonly #follower: Follower;
+  readonly #follower: EtcdWatcher;
   /** The most recent trim. Trims run one at a time. */
   #last: Promise<void> = Promise.resolve();
   #hasWarned = false;
 
-  constructor(client: EtcdClient, follower: Follower) {
+  constructor(client: EtcdClient, follower: EtcdWatcher) {
     this.#client = client;
     this.#follower = follower;
   }

@@ -6,7 +6,7 @@ import { readMark } from '../etcd/catch-up.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { WATCH_KEYS } from '../etcd/etcd-messages.ts';
 import { checkEtcdOptions } from '../etcd/etcd-options.ts';
-import { Follower } from '../etcd/follower.ts';
+import { EtcdWatcher } from '../etcd/etcd-watcher.ts';
 import { decode, encode } from '../etcd/protobuf.ts';
 import { appendText, opened } from './cluster-contract.ts';
 import { ETCD_VERSION, EtcdCluster } from './etcd-cluster.ts';
@@ -34,7 +34,7 @@ async function missesSome(misses: (revision: number) => boolean): Promise<void> 
   const etcd = { endpoints: cluster.endpoints, prefix: 'log' };
   const { log, seen } = await opened({ open: () => openIn(etcd) });
   const client = new LossyClient(checkEtcdOptions(etcd));
-  const lossy = new Follower(client);
+  const lossy = new EtcdWatcher(client);
   const recorder = new Recorder();
   lossy.start(recorder);
   await appendText(log, 'first');
@@ -60,7 +60,7 @@ async function waitsForListener(): Promise<void> {
   const { log } = await opened({ open: () => openIn(etcd) });
   for (let i = 0; i < 5; i++) await appendText(log, 'x');
   const client = new EtcdClient(checkEtcdOptions(etcd));
-  const reading = new Follower(client);
+  const reading = new EtcdWatcher(client);
   const resolvers: (() => void)[] = [];
   const recorder = Object.assign(new Recorder(), {
     ready: () => new Promise<void>((resolve) => resolvers.push(resolve)),

@@ -26,7 +26,7 @@ import type { Playback } from '../playback/playback.ts';
 import { allocateOnDisk, type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { type BatchRecord, type Mark, type ObjectId, RecordKind } from '../records/record.ts';
 import { abortedFrom } from './aborted-range.ts';
-import { type CheckpointTurns, overtakenError } from './checkpoint-turns.ts';
+import { type CheckpointElection, overtakenError } from './checkpoint-election.ts';
 import type { Companions } from './companions.ts';
 import type { RecordAppender } from './record-appender.ts';
 import { Relocation } from './relocation.ts';
@@ -45,7 +45,7 @@ export interface CheckpointTools {
   readonly appender: RecordAppender;
   readonly companions: Companions;
   readonly offers: StateOffers;
-  readonly turns: CheckpointTurns;
+  readonly turns: CheckpointElection;
   /** Returns a mark number that this thread has not used before. */
   nextMarkNumber(): number;
   /** Returns the size of the states in the last checkpoint. */

@@ -3,7 +3,7 @@
  * checkpoint is due, and checkpoint-run.ts writes it.
  *
  * Normally only one thread writes a checkpoint at a time; the exception is a takeover from a stalled writer
- * (writer-watch.ts). The writer holds AdvisoryLock.CHECKPOINT while it writes, and checkpoint-turns.ts
+ * (writer-watch.ts). The writer holds AdvisoryLock.CHECKPOINT while it writes, and checkpoint-election.ts
  * extends this across processes. Within a thread, checkpoints and measurements share one encoder, and a
  * checkpoint cancels a measurement.
  */
@@ -16,8 +16,8 @@ import { dataBytesOf } from '../base/state-growth.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
 import { type Position, type Procedure, pause, publish, unlessCancelled } from '../records/log.ts';
 import { isOfCheckpoint, type Mark, type ObjectId, OtherMark } from '../records/record.ts';
+import { CheckpointElection } from './checkpoint-election.ts';
 import { CheckpointRun, type CheckpointTools } from './checkpoint-run.ts';
-import { CheckpointTurns } from './checkpoint-turns.ts';
 import { Companions } from './companions.ts';
 import { expireDue } from './due-entries.ts';
 import { RecordAppender } from './record-appender.ts';
@@ -42,7 +42,7 @@ const OVERTAKEN_MAX = 10;
 
 export class Checkpointer {
   readonly offers: StateOffers;
-  readonly turns: CheckpointTurns;
+  readonly turns: CheckpointElection;
   readonly #context: CheckpointContext;
   readonly #tools: CheckpointTools;
   /** The checkpoint that this thread is writing. */
@@ -63,7 +63,7 @@ export class Checkpointer {
     const encoder = new StateEncoder(context);
     const appender = new RecordAppender(context.client);
     this.#context = context;
-    this.turns = new CheckpointTurns(context.client, appender);
+    this.turns = new CheckpointElection(context.client, appender);
     this.offers = new StateOffers(context, appender);
     this.#tools = {
       encoder,

@@ -151,13 +151,13 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'the durable mark covers unsynced batches',
-    file: 'runtime/processes/store-gateway',
+    file: 'runtime/processes/shared-file-client',
     edits: [['storeProgress?.durableBatch() ?? 0', 'Infinity']],
     seenBy: [REGRESSIONS, /marks only durable batches/],
   },
   {
     what: 'a process skips a trim whose sync has failed',
-    file: 'runtime/processes/store-gateway',
+    file: 'runtime/processes/shared-file-client',
     edits: [['if (!isFailedSync(error))', 'if (true)']],
     seenBy: [REGRESSIONS, /a trim whose sync fails in the trimming process/],
   },

@@ -13,7 +13,7 @@ import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import { LogSpace } from '../../../runtime/log/log-space.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.ts';
-import { Follower } from '../../../runtime/objects/playback/follower.ts';
+import { IdlePlayback } from '../../../runtime/objects/playback/idle-playback.ts';
 import { IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
@@ -404,9 +404,9 @@ inLongRun(bounded)(
 inLongRun(bounded)(
   'a checkpoint started by a synchronous call finishes without further calls',
   async () => {
-    const { begin } = Follower.prototype;
+    const { begin } = IdlePlayback.prototype;
     // Disable background playback, which would also drive the checkpoint.
-    Follower.prototype.begin = () => {};
+    IdlePlayback.prototype.begin = () => {};
     try {
       const tango = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
       const [map, counter] = [await tango.map<number, string>('m'), await tango.counter('c')];
@@ -416,7 +416,7 @@ inLongRun(bounded)(
       while (views.owner(AdvisoryLock.CHECKPOINT) === 0) counter.increaseSync();
       await until('the checkpoint ends', () => views.owner(AdvisoryLock.CHECKPOINT) === 0);
     } finally {
-      Follower.prototype.begin = begin;
+      IdlePlayback.prototype.begin = begin;
     }
   },
 );

@@ -5,7 +5,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { Follower } from '../../../runtime/objects/playback/follower.ts';
+import { IdlePlayback } from '../../../runtime/objects/playback/idle-playback.ts';
 import { EntryReader } from '../../../shared-memory/entry-reader.ts';
 import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
@@ -122,7 +122,7 @@ following('an idle thread does not fall far behind', async () => {
       return position;
     },
   };
-  const follower = new Follower(client, views);
+  const follower = new IdlePlayback(client, views);
   follower.begin();
   await until('the views catch up', () => position > 0);
   follower.end();
@@ -294,7 +294,7 @@ following('a view that fails to catch up is not retried in a tight loop', async 
     throw new Error('a part of the log is missing');
   };
   const client = { tail: () => 1_000_000 };
-  const follower = new Follower(client, {
+  const follower = new IdlePlayback(client, {
     position: 0,
     isOpening: false,
     sync,

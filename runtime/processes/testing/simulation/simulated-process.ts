@@ -26,9 +26,9 @@ import { fillFrom } from '../../../store/disk-store.ts';
 import { FileReader } from '../../../store/file-reader.ts';
 import { isFailedSync, isFull } from '../../../store/journal-folder.ts';
 import type { StoreShape } from '../../../store/store-shape.ts';
+import { FileMaintainer } from '../../file-maintainer.ts';
+import { SharedFileClient } from '../../shared-file-client.ts';
 import type { StoreAccess } from '../../store-access.ts';
-import { StoreGateway } from '../../store-gateway.ts';
-import { StoreKeeper } from '../../store-keeper.ts';
 import { nextProcessNumber, StoreMember, setProcessNumber } from '../../store-member.ts';
 import type { MachineThread, SimulatedMachine } from './simulated-machine.ts';
 
@@ -49,7 +49,7 @@ export interface ProcessSetup {
 export interface ClientThread {
   readonly thread: MachineThread;
   readonly client: LogClient;
-  readonly gateway: StoreGateway;
+  readonly gateway: SharedFileClient;
   isBusy: boolean;
   /** The position that the thread holds. */
   hold: number | undefined;
@@ -233,10 +233,10 @@ export class SimulatedProcess {
     this.#addPoints(thread, memory, flight);
     const client = clientOn({
       ...{ memory, flight, thread: index, times: DEFAULT_TIMES, repair },
-      gateway: (own) => new StoreGateway(own, access),
+      gateway: (own) => new SharedFileClient(own, access),
     });
-    const gateway = client.gateway as StoreGateway;
-    const actor = isKeeper ? new StoreKeeper(client, gateway, access) : client;
+    const gateway = client.gateway as SharedFileClient;
+    const actor = isKeeper ? new FileMaintainer(client, gateway, access) : client;
     this.#host(clientActor(index), actor, thread);
     return { thread, client, gateway, isBusy: false, hold: undefined };
   }

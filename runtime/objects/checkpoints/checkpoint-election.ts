@@ -16,7 +16,7 @@ const HEARTBEATS_PER_SESSION = 10;
 /** How often the heartbeat procedure checks whether the checkpoint has ended. */
 const POLL_MS = 40;
 
-export class CheckpointTurns {
+export class CheckpointElection {
   readonly #client: LogClient;
   readonly #appender: RecordAppender;
   /**

@@ -75,7 +75,7 @@ const NO_BASE: KnownBase = { ...FIRST_BASE, modRevision: 0, createRevision: 0 };
  */
 class MissedEvents extends Error {}
 
-export class Follower {
+export class EtcdWatcher {
   /** The batches that have been seen and are still in etcd, by key and in log order. Trimmer uses them. */
   locations = new Map<string, BatchLocation>();
   /** The appends of this process that have not been seen in the log yet, by batch key. */

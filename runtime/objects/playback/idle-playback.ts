@@ -21,7 +21,7 @@ interface FollowedViews {
   maintain(): void;
 }
 
-export class Follower {
+export class IdlePlayback {
   readonly #client: Pick<LogClient, 'tail'>;
   readonly #views: FollowedViews;
   #timer: Timer | undefined;

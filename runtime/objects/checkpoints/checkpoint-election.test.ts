@@ -8,7 +8,7 @@ import {
   ProcessTable,
 } from '../../../shared-memory/process-table.ts';
 import type { LogClient } from '../records/log.ts';
-import { CheckpointTurns } from './checkpoint-turns.ts';
+import { CheckpointElection } from './checkpoint-election.ts';
 import { RecordAppender } from './record-appender.ts';
 
 const turns = suite('checkpoint turns');
@@ -17,7 +17,7 @@ const SESSION_MS = 1000;
 const [OWN, OTHER, THIRD] = [1, 2, 3].map((process) => firstIncarnation(process) + 1);
 
 interface Fixture {
-  readonly turns: CheckpointTurns;
+  readonly turns: CheckpointElection;
   /** Sets the live processes, each with the surviving threads that it reports. */
   readonly live: (processes: ReadonlyMap<number, LivenessReport | undefined>) => void;
   ms: number;
@@ -35,7 +35,7 @@ function fixture(): Fixture {
   } as unknown as LogClient;
   const live = (all: ReadonlyMap<number, LivenessReport | undefined>): void =>
     processes.setLiveProcesses(all);
-  const made = new CheckpointTurns(client, new RecordAppender(client));
+  const made = new CheckpointElection(client, new RecordAppender(client));
   return Object.assign(state, { turns: made, live });
 }
 

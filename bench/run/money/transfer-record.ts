@@ -27,7 +27,7 @@ export interface KnownTransfer extends Transfer {
   readonly state: TransferState;
 }
 
-export class TransferJournal {
+export class TransferRecord {
   readonly buffer: SharedArrayBuffer;
   /** The journal's number, unique within a run. It forms the high part of the transfer ids. */
   readonly number: number;
@@ -43,9 +43,9 @@ export class TransferJournal {
   }
 
   /** Allocates a journal for `capacity` transfers. */
-  static allocate(number: number, capacity: number): TransferJournal {
+  static allocate(number: number, capacity: number): TransferRecord {
     const bytes = capacity * TRANSFER_WORDS * Int32Array.BYTES_PER_ELEMENT;
-    return new TransferJournal(number, new SharedArrayBuffer(bytes));
+    return new TransferRecord(number, new SharedArrayBuffer(bytes));
   }
 
   /** Records the start of a transfer. Returns undefined if the journal is full. */

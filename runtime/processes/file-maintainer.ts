@@ -20,8 +20,8 @@ import { OVERSHOOT } from '../objects/checkpoints/backpressure.ts';
 import { PendingTrims } from '../recovery/pending-trims.ts';
 import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
 import { evict } from '../store/window.ts';
+import type { SharedFileClient } from './shared-file-client.ts';
 import type { StoreAccess } from './store-access.ts';
-import type { StoreGateway } from './store-gateway.ts';
 import { StoreSpace } from './store-space.ts';
 
 /** Negative, to distinguish it from the log client's timers. */
@@ -29,10 +29,10 @@ const TIMER_SYNC = -1;
 /** The interval between two rounds. It is short enough to flush every change within 100 ms. */
 const ROUND_MS = 50;
 
-export class StoreKeeper implements Actor {
+export class FileMaintainer implements Actor {
   readonly role = 'journal';
   readonly #client: LogClient;
-  readonly #gateway: StoreGateway;
+  readonly #gateway: SharedFileClient;
   readonly #trims: PendingTrims;
   readonly #space: StoreSpace;
   readonly #requests: RequestHead[] = [];
@@ -41,7 +41,7 @@ export class StoreKeeper implements Actor {
   #dropped = 0;
   #isCheckpointing = false;
 
-  constructor(client: LogClient, gateway: StoreGateway, access: StoreAccess) {
+  constructor(client: LogClient, gateway: SharedFileClient, access: StoreAccess) {
     this.#client = client;
     this.#gateway = gateway;
     this.#trims = new PendingTrims(client);

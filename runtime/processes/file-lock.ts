@@ -29,7 +29,7 @@ const BLOCK_MS_MAX = 2;
 /** How often a change that a read is waiting for checks whether any process is frozen. */
 const FROZEN_POLL_MS = 50;
 
-/** What WriteTurns needs from StoreGateway. */
+/** What FileLock needs from SharedFileClient. */
 interface Gateway {
   readonly cursor: BatchCursor;
   readonly isClosed: boolean;
@@ -39,7 +39,7 @@ interface Gateway {
   tryRecordProcess(): boolean;
 }
 
-export class WriteTurns {
+export class FileLock {
   /** The number of the batch whose end mark holds this thread's reservation, or -1. */
   reservedAt = -1;
   readonly #client: LogClient;

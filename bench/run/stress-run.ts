@@ -82,7 +82,7 @@ export interface ProgressParts {
   readonly others: readonly string[];
 }
 
-export abstract class RunJob<
+export abstract class StressRun<
   Control extends RunThreadControl,
   Workload,
   const Names extends readonly string[],

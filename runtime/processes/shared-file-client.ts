@@ -35,14 +35,14 @@ import { BatchCursor } from '../store/batch-cursor.ts';
 import { isFailedSync, isFull } from '../store/journal-folder.ts';
 import { StoreReplaced } from '../store/journal-writer.ts';
 import { AppendQueue } from './append-queue.ts';
+import { FileLock } from './file-lock.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreFollower } from './store-follower.ts';
 import { StoreMember } from './store-member.ts';
 import { StoreWatcher } from './store-watcher.ts';
 import { StoreWriter } from './store-writer.ts';
-import { WriteTurns } from './write-turns.ts';
 
-export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync {
+export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineSync {
   readonly sharedStore: SharedStoreCalls = this;
   readonly cursor: BatchCursor;
   readonly writer: StoreWriter;
@@ -52,7 +52,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
   readonly #client: LogClient;
   readonly #access: StoreAccess;
   readonly #follower: StoreFollower;
-  readonly #turns: WriteTurns;
+  readonly #turns: FileLock;
   readonly #watcher: StoreWatcher;
   readonly #queue: AppendQueue;
   readonly #streamHeaders: Int32Array;
@@ -80,7 +80,7 @@ export class StoreGateway implements GatewayCalls, SharedStoreCalls, InlineSync 
       now: () => client.context.now(),
     });
     this.#follower = new StoreFollower(client, cursor, () => this.#syncTrim());
-    this.#turns = new WriteTurns(client, access, this);
+    this.#turns = new FileLock(client, access, this);
     this.#watcher = new StoreWatcher(access, memory.views, () => this.trySync());
     this.#queue = new AppendQueue(client, this.#turns, (entry) => this.#append(entry, undefined));
     this.#streamHeaders = new Int32Array(STREAMS_PER_ENTRY_MAX * memory.sequencer.headerWords);
