@@ -307,7 +307,7 @@ export class Tango extends RuntimeTango {
    */
   rename(from: string, to: string): Promise<void> {
     if (hasOptions(arguments, 2)) return rejectSurplus('rename', arguments, 2);
-    if (this.world.transactions.isInBody) throw inTransactionError('an object is renamed');
+    if (this.world.transactions.isInBody) throw inTransactionError('tango.rename()');
     return timeSliced(this.world.hosted.rename(from, to));
   }
 
@@ -337,7 +337,7 @@ export class Tango extends RuntimeTango {
    */
   upgrade(steps: readonly UpgradeStep[]): Promise<void> {
     if (hasOptions(arguments, 1)) return rejectSurplus('upgrade', arguments, 1);
-    if (this.world.transactions.isInBody) throw inTransactionError('upgrade() is called');
+    if (this.world.transactions.isInBody) throw inTransactionError('tango.upgrade()');
     return timeSliced(upgrade<Tango>(this, this.world.directory, steps));
   }
 

@@ -138,7 +138,8 @@ export class Views {
     opener: Opener = 'application',
   ): Promise<O> {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
-    if (this.transactions.isInBody) throw inTransactionError('an object is opened');
+    if (this.transactions.isInBody)
+      throw inTransactionError('tango.object(), or another call that opens an object,');
     return this.hosted.open(type, name, options, opener);
   }
 
@@ -174,7 +175,7 @@ export class Views {
   }
 
   #until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
-    if (this.transactions.isInBody) throw inTransactionError('until() is called');
+    if (this.transactions.isInBody) throw inTransactionError('until()');
     const { client } = this;
     const hasNewEntries = (): boolean => !client.isTail(this.position);
     const next = (): Promise<void> =>
@@ -191,7 +192,7 @@ export class Views {
 
   /** See Tango.drop. */
   drop(name: string): Promise<boolean> {
-    if (this.transactions.isInBody) throw inTransactionError('an object is dropped');
+    if (this.transactions.isInBody) throw inTransactionError('tango.drop()');
     const { memory } = this.client;
     const drop = () => this.directory.drop(checkName(name), memory.sequencer.trimMark());
     const open = [...this.hosted.byId.values()].find((object) => object.name === name);

@@ -290,7 +290,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * ```
    */
   result<R = unknown>(key: string, options: UntilOptions = {}): Promise<R> {
-    this.outsideBody('jobs are waited for');
+    this.outsideBody('jobs.result()');
     return timeSliced(this.#result(key, options) as Promise<R>);
   }
 
@@ -408,7 +408,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * ```
    */
   work(run: (job: Job<T>) => unknown, options: WorkOptions = {}): Promise<void> {
-    this.outsideBody('jobs are waited for');
+    this.outsideBody('jobs.work()');
     return timeSliced(this.#work(run, options));
   }
 
@@ -433,7 +433,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * ```
    */
   drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
-    this.outsideBody('jobs are waited for');
+    this.outsideBody('jobs.drain()');
     return timeSliced(drainProcess(this.#context, options));
   }
 

@@ -118,7 +118,7 @@ export class TangoLock {
     checkKeys('acquire', options, ['signal']);
     const signal = asSignal(options.signal);
     // Throw synchronously, so that the error fails the transaction function.
-    if (this.#binding.isInBody()) throw inTransactionError('a lock is acquired');
+    if (this.#binding.isInBody()) throw inTransactionError('lock.acquire()');
     return timeSliced(this.#locks.acquire(this.name, this.#settings, signal));
   }
 

@@ -372,7 +372,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     options: Pick<WatchOptions, 'signal'> = {},
   ): Promise<NodeEvent> {
     // Throw synchronously, so that a call inside a transaction fails that transaction.
-    this.outsideBody('nodes are watched');
+    this.outsideBody('namespace.watchOnce()');
     const once = this.#watchOnce(path, kind, options);
     return once.catch((error) => timeSliced(Promise.reject(error)));
   }
@@ -585,7 +585,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   }
 
   #watch(nodes: WatchedNodes, signal: AbortSignal | undefined): NodeWatch {
-    this.outsideBody('nodes are watched');
+    this.outsideBody('namespace.watch()');
     if (this.#sessions === undefined) {
       const text = `a snapshot cannot be watched, because it never changes: object=${this.name}`;
       throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name });

@@ -195,7 +195,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    */
   take(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<T> {
     // Throw synchronously, so that the error fails the transaction function.
-    this.outsideBody('an element is waited for');
+    this.outsideBody('queue.take()');
     return timeSliced(this.#waitAndTake(options));
   }
 

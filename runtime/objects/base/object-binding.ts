@@ -129,9 +129,9 @@ export interface ObjectBinding {
 
 /**
  * Returns the error for a call that must wait and is therefore not allowed inside a transaction.
- * @param what The start of the message, such as 'a lock is acquired'.
+ * @param call The call as the application writes it, such as 'lock.acquire()'.
  */
-export function inTransactionError(what: string): TangoError {
-  const text = `${what} inside a transaction, which is not allowed; make the call before or after it`;
+export function inTransactionError(call: string): TangoError {
+  const text = `${call} cannot be called in a transaction; call it before or after the transaction`;
   return new TangoError('ERR_UNSUPPORTED', text);
 }

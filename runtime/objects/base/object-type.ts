@@ -43,8 +43,7 @@ export interface ObjectType<O> {
   describe?(operation: unknown): unknown;
   /**
    * @internal The container class, if the objects of this class have no streams of their own. One container
-   *   object then stores all of them by name, as LockTable stores all locks. (It is unrelated to the keeper
-   *   of a shared store.)
+   *   object then stores all of them by name, as LockTable stores all locks.
    */
   readonly keeper?: ObjectType<ObjectContainer>;
   /** @internal For a container class: lists the objects that an operation changes, each with its change. */

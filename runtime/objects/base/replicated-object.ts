@@ -356,9 +356,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
     return this.#binding.until(read, signal);
   }
 
-  /** @internal Throws ERR_UNSUPPORTED in a transaction. `what` describes the call, which may have to wait. */
-  protected outsideBody(what: string): void {
-    if (this.#binding.isInBody()) throw inTransactionError(what);
+  /** @internal Throws ERR_UNSUPPORTED in a transaction. `call` names the call, which may have to wait. */
+  protected outsideBody(call: string): void {
+    if (this.#binding.isInBody()) throw inTransactionError(call);
   }
 
   async #changeAsync<R>(operation: Operation, keys: readonly unknown[], term?: number): Promise<R> {
