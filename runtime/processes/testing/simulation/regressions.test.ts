@@ -203,14 +203,41 @@ for (const writer of ['the first', 'a later', 'a new']) {
   });
 }
 
-regressions('a process that has never written leaves the grant window when it closes', () => {
-  const setup = newSetup(4096);
-  opened(setup).kill();
-  const [reader] = openedOnFullDisk(setup, 1);
-  const tail = reader.memory.sequencer.tail();
-  reader.close();
-  reader.kill();
-  assert.is(appendIn(opened(setup)), tail, 'the grant window is skipped');
+for (const closing of ['the first', 'a later']) {
+  regressions(
+    `${closing} process leaves the grant window if it closes without having written`,
+    () => {
+      const setup = newSetup(4096);
+      opened(setup).kill();
+      const readers = openedOnFullDisk(setup, 2);
+      const tail = readers[0].memory.sequencer.tail();
+      // Only the first process has the window in its memory, as junk.
+      const [last, other] = closing === 'the first' ? readers : readers.reverse();
+      other.kill();
+      last.close();
+      last.kill();
+      assert.is(appendIn(opened(setup)), tail, 'the grant window is skipped');
+    },
+  );
+}
+
+regressions('a power loss may tear an unsynced batch and spare a later one', () => {
+  const small = newSetup(4096);
+  // The grant window, an eighth of the slots, must not force a sync.
+  const setup = { ...small, sizes: { ...small.sizes, slots: 128 } };
+  const { gateway } = opened(setup).threads[1];
+  for (let i = 0; i < 8; i++)
+    gateway.tryAppend(new Uint8Array(128).fill(1), [], EntryKind.APPLICATION);
+  const ends = new Set<number>();
+  for (let seed = 1; seed <= 50; seed++) {
+    const store = openStore(setup.machine.disk.crashed(new Random(seed)));
+    assert.ok(store);
+    ends.add(new JournalReader(store.file, STORE_NAME, setup.shape).scan().end.mark);
+  }
+  assert.ok(
+    ends.has(0) && ends.has(8) && ends.size > 2,
+    'none, some or all of the batches survive',
+  );
 });
 
 regressions('a process that is recorded late does not lower the next process number', () => {
