@@ -33,7 +33,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'a header claims that all earlier batches are synced',
     file: WRITER,
     edits: [['hasNoTrims, unsynced, isTrimForced };', 'hasNoTrims, unsynced: 0, isTrimForced };']],
-    seenBy: simulation(DAMAGED, 13),
+    seenBy: [REGRESSIONS, DAMAGED],
   },
   {
     what: 'a header counts synced batches as unsynced',
@@ -45,7 +45,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'recovery takes an unsynced batch for durable',
     file: 'runtime/store/batch',
     edits: [['later.number - (later.unsynced ?? 0) > number', 'true']],
-    seenBy: simulation(DAMAGED, 13),
+    seenBy: [REGRESSIONS, DAMAGED],
   },
   {
     what: 'recovery takes a durable batch for unsynced',
