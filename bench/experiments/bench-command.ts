@@ -11,7 +11,7 @@ import { Tinypool } from 'tinypool';
 import { nearestWord } from '../../common/arguments.ts';
 import { interruptible } from '../../common/interrupts.ts';
 import { describeMachine, readMachine } from '../../common/text/machine.ts';
-import { Progress, showLine } from '../../common/text/progress.ts';
+import { Progress } from '../../common/text/progress.ts';
 import { textTable } from '../../common/text/table.ts';
 import type { ExperimentRun } from '../harness/experiment.ts';
 import { listParameters, resultTable } from '../harness/result-table.ts';
@@ -156,12 +156,9 @@ async function runAll(
 
 /** Shows progress on standard error. This process has the timer, because an experiment may block. */
 async function runWithProgress(pool: Tinypool, task: ExperimentTask): Promise<ExperimentRun> {
-  const startMs = performance.now();
   let status = 'starting';
-  const line = () =>
-    `${task.name}, ${Math.round((performance.now() - startMs) / 1000)} s: ${status}`;
-  showLine(process.stderr, line());
-  const progress = new Progress(process.stderr, line);
+  const line = (seconds: number) => `${task.name}, ${Math.round(seconds)} s: ${status}`;
+  const progress = new Progress(process.stderr, line, { delayMs: 0 });
   const channel = { onMessage() {}, postMessage: (text: string) => void (status = text) };
   return await pool.run(task, { channel }).finally(() => progress.stop());
 }

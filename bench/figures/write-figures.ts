@@ -1,5 +1,5 @@
 /** Writes the results of a run into docs/reference/figures.md. See read-figures.ts for the page's format. */
-import { humanise } from '../../common/text/table.ts';
+import { humanise } from '../../common/text/numbers.ts';
 import { isSelected, type Result } from '../harness/experiment.ts';
 import { type FigureRow, rowsOf, TABLE } from './read-figures.ts';
 

@@ -1,6 +1,5 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { humanise, textTable } from '../../common/text/table.ts';
 import { open } from '../../index.ts';
 import { newHistogram } from '../../shared-memory/histogram.ts';
 import { evidenceOf, watchLog } from './evidence.ts';
@@ -68,41 +67,11 @@ harness('omits a percentile that has fewer than ten values above it', () => {
   assert.equal(namesOf(10_000), ['p90', 'p99', 'p99.9', 'max', 'count']);
 });
 
-for (const [value, unit, text] of [
-  [2_310_482.6, 'records/s', '2.31 M/s'],
-  [1_702, 'ns', '1.70 µs'],
-  [999_999, 'ns', '1.00 ms'],
-  [850, 'ns', '850 ns'],
-  [1.5e9, 'ns', '1.50 s'],
-  [0, 'ns', '0 ns'],
-  [19.6e9, 'B/s', '19.6 G/s'],
-  [12.34, 'records/s', '12.3 /s'],
-  [24.04, '%', '24.0 %'],
-  [4096, 'bytes', '4.10 K bytes'],
-  [7, '', '7'],
-  [Number.NaN, 'ns', '-'],
-] as const) {
-  harness(`shows ${value} ${unit} as ${text}`, () => {
-    assert.is(humanise(value, unit), text);
-  });
-}
-
 harness('measures plausible limits', async () => {
   const once = { warmUp: 0, rounds: 1 };
   assert.ok((await measureCopy(once)) > 1000);
   assert.ok((await measureCheckedGets(new Int32Array(1000), 10, once)) > 1000);
   assert.ok((await measurePieceCopies({ pieceBytes: 64, pieces: 100 }, once)) > 1000);
-});
-
-harness('aligns numbers right and words left', () => {
-  const text = textTable(
-    ['name', 'value'],
-    [
-      ['a', '1 s'],
-      ['longer', '100 s'],
-    ],
-  );
-  assert.is(text, ['name     value', 'a          1 s', 'longer   100 s'].join('\n'));
 });
 
 harness('shows the ratio of a result to each peer', () => {

@@ -1,5 +1,6 @@
 /** Formats the results of an experiment for the terminal. */
-import { humanise, textTable } from '../../common/text/table.ts';
+import { humanise } from '../../common/text/numbers.ts';
+import { textTable } from '../../common/text/table.ts';
 import type { Evidence } from './evidence.ts';
 import type { ParameterValue, Result } from './experiment.ts';
 

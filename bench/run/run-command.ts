@@ -5,8 +5,7 @@ import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { nominalBytes } from '../../actors/log-memory.ts';
 import { actorThreadsFor } from '../../actors/placement.ts';
 import { interruptible } from '../../common/interrupts.ts';
-import { count, grouped } from '../../common/text/counts.ts';
-import { withProgress } from '../../common/text/delayed-progress.ts';
+import { count, grouped } from '../../common/text/numbers.ts';
 import {
   type Bounds,
   bytesOption,
@@ -17,6 +16,7 @@ import {
   UsageError,
   wordOption,
 } from '../../common/text/option-values.ts';
+import { withProgress } from '../../common/text/progress.ts';
 import { ENTRY_BYTES_MIN } from '../../runtime/simulation/payloads.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import { UNIT_BYTES_MIN, unitSizes } from '../../shared-memory/unit-memory.ts';

@@ -1,6 +1,7 @@
 /** The output of `tangolog run`: a header, the verdict and results, and a timeline for each link. */
-import { count } from '../../common/text/counts.ts';
+
 import { describeMachine, readMachine } from '../../common/text/machine.ts';
+import { count } from '../../common/text/numbers.ts';
 import { showBytes } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
 import type { Link, LinkReport, RunOptions } from './stress-run.ts';

@@ -8,9 +8,8 @@
  * completely.
  */
 import { LogMemory } from '../../actors/log-memory.ts';
-import { count } from '../../common/text/counts.ts';
+import { count, humanise } from '../../common/text/numbers.ts';
 import { Progress, type ProgressStream } from '../../common/text/progress.ts';
-import { humanise } from '../../common/text/table.ts';
 import { open, type Tango } from '../../index.ts';
 import { describeSize } from '../../runtime/dashboard/format.ts';
 import { readLogSize } from '../../runtime/dashboard/log-size.ts';

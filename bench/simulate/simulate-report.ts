@@ -1,7 +1,7 @@
 /** The output of `tangolog simulate`: its header, progress line, summary and failure message. */
 import type { SeedFailure, SeedOutcome } from '../../actors/simulation/simulate-seeds.ts';
-import { count } from '../../common/text/counts.ts';
-import { humanise, textTable } from '../../common/text/table.ts';
+import { count, humanise } from '../../common/text/numbers.ts';
+import { textTable } from '../../common/text/table.ts';
 import type { Tally, Totals } from './totals.ts';
 
 export interface SimulateOptions {

@@ -4,9 +4,8 @@
  */
 import { extname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { count, grouped } from '../../../common/text/counts.ts';
+import { count, grouped, humanise } from '../../../common/text/numbers.ts';
 import { type ProgressStream, RateMeter } from '../../../common/text/progress.ts';
-import { humanise } from '../../../common/text/table.ts';
 import type { Tango } from '../../../index.ts';
 import { checkStream } from '../../../runtime/simulation/log-scan.ts';
 import {

@@ -1,6 +1,6 @@
 /** Keeps `tangolog run --directory` from writing into another program's store. */
 
-import type { ReportProgress } from '../../../common/text/delayed-progress.ts';
+import type { ReportProgress } from '../../../common/text/progress.ts';
 import { withReadOnlyStore } from '../../../runtime/read-only-log.ts';
 import { hasStore } from '../../../runtime/store/store-directory.ts';
 import { TangoMap } from '../../../tango-objects/map/tango-map.ts';

@@ -6,10 +6,8 @@
 
 import { extname } from 'node:path';
 import { nominalBytes } from '../../../actors/log-memory.ts';
-import { count, grouped } from '../../../common/text/counts.ts';
-import { withProgress } from '../../../common/text/delayed-progress.ts';
-import { type ProgressStream, RateMeter } from '../../../common/text/progress.ts';
-import { humanise } from '../../../common/text/table.ts';
+import { count, grouped, humanise } from '../../../common/text/numbers.ts';
+import { type ProgressStream, RateMeter, withProgress } from '../../../common/text/progress.ts';
 import type { Tango } from '../../../index.ts';
 import {
   type LinkReport,
