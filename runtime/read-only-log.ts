@@ -1,10 +1,10 @@
 /** Opens a store read-only, as a log that is private to this process. */
 
 import { TangoError } from '../common/tango-error.ts';
-import type { ReportProgress } from '../common/text/delayed-progress.ts';
+import { humanise } from '../common/text/numbers.ts';
+import type { ReportProgress } from '../common/text/progress.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { ReadOnlyBackend } from './backends/read-only-backend.ts';
-import { shortBytes } from './dashboard/format.ts';
 import { Snapshot } from './objects/history/history.ts';
 import { isTrimmedError } from './objects/records/entry-loader.ts';
 import { openWith } from './open.ts';
@@ -77,7 +77,7 @@ export function isDamage(error: unknown): error is TangoError {
 
 /** Returns a function for the option `onRead` of ReadOnlyStore. */
 export function reportReads(report: ReportProgress | undefined): (bytes: number) => void {
-  return (bytes) => report?.(() => `reading the store, ${shortBytes(bytes)} so far`);
+  return (bytes) => report?.(() => `reading the store, ${humanise(bytes, 'bytes')} so far`);
 }
 
 async function readStore<T>(store: ReadOnlyStore, use: UseStore<T>): Promise<T> {

@@ -6,7 +6,7 @@
  *   latency p99   12.1 µs     12.4 µs     no difference seen (0.95–1.11)    clients=2 window=16
  */
 import { Command } from 'commander';
-import { count } from '../../common/text/counts.ts';
+import { count } from '../../common/text/numbers.ts';
 import { flagOf, UsageError } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
 import { SHARE_MIN } from '../run/other-load.ts';

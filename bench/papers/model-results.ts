@@ -1,6 +1,7 @@
 /** Computes the model's values, and compares them with the values in the papers. */
 
-import { humanise, textTable } from '../../common/text/table.ts';
+import { humanise } from '../../common/text/numbers.ts';
+import { textTable } from '../../common/text/table.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { csv } from '../sweep/results-csv.ts';
 import { isGiven, type ModelParameters, ORIGINS } from './model/parameters.ts';

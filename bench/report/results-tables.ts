@@ -1,6 +1,6 @@
 /** Renders HTML tables for a paper's experiment: its constants, and the results of the experiments it ran. */
 
-import { humanise } from '../../common/text/table.ts';
+import { humanise } from '../../common/text/numbers.ts';
 import { listDetails, listParameters } from '../harness/result-table.ts';
 import type { Constant } from '../papers/paper-experiment.ts';
 import type { ExperimentResults } from './experiment-points.ts';

@@ -1,7 +1,7 @@
 /** The text that a sweep prints to standard output before it starts and after it finishes. */
 
-import { count } from '../../common/text/counts.ts';
 import { describeMachine } from '../../common/text/machine.ts';
+import { count } from '../../common/text/numbers.ts';
 import { listParameters } from '../harness/result-table.ts';
 import { SHARE_MIN } from '../run/other-load.ts';
 import { isCoreToCore } from './core-to-core.ts';

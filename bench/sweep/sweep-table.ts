@@ -4,7 +4,8 @@
  *   clients                         rate                 latency p99
  *         1   310 K/s (301 K/s–315 K/s)   4.10 µs (3.90 µs–5.20 µs)
  */
-import { humanise, textTable } from '../../common/text/table.ts';
+import { humanise } from '../../common/text/numbers.ts';
+import { textTable } from '../../common/text/table.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { varyingKnobs } from './points.ts';
 import { namesOf } from './results-csv.ts';

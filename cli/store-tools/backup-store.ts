@@ -1,6 +1,6 @@
 /** `tangolog backup`: copies a store, whether it is open or not, into a new store. */
 import { join, resolve } from 'node:path';
-import type { ReportProgress } from '../../common/text/delayed-progress.ts';
+import type { ReportProgress } from '../../common/text/progress.ts';
 import { reportReads } from '../../runtime/read-only-log.ts';
 import { type Ownership, ownershipOfCopy } from '../../runtime/store/file-ownership.ts';
 import type { JournalFile } from '../../runtime/store/journal-folder.ts';

@@ -1,7 +1,7 @@
 /** Exports the objects of a store, except its locks, as JSON lines (docs/reference/format.md#exports). */
 import { TangoError } from '../../common/tango-error.ts';
-import { count } from '../../common/text/counts.ts';
-import type { ReportProgress } from '../../common/text/delayed-progress.ts';
+import { count } from '../../common/text/numbers.ts';
+import type { ReportProgress } from '../../common/text/progress.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import {
   isDamage,

@@ -1,8 +1,8 @@
 /** `tangolog inspect`: reports a store's contents, as data and as text. */
 
-import { count, grouped } from '../../common/text/counts.ts';
-import type { ReportProgress } from '../../common/text/delayed-progress.ts';
+import { count, grouped } from '../../common/text/numbers.ts';
 import { showBytes } from '../../common/text/option-values.ts';
+import type { ReportProgress } from '../../common/text/progress.ts';
 import { textTable } from '../../common/text/table.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { withReadOnlyStore } from '../../runtime/read-only-log.ts';

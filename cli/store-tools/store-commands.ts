@@ -3,9 +3,9 @@ import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
 import { interruptible, SIGNALS } from '../../common/interrupts.ts';
 import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
-import { count } from '../../common/text/counts.ts';
-import { type ReportProgress, withProgress } from '../../common/text/delayed-progress.ts';
+import { count } from '../../common/text/numbers.ts';
 import { bytesOption, UsageError } from '../../common/text/option-values.ts';
+import { type ReportProgress, withProgress } from '../../common/text/progress.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
 import type { Exported } from './export-store.ts';
 

@@ -3,8 +3,8 @@
  * reads every element. Objects of custom classes are not replayed, because their code is not available.
  */
 
-import { count } from '../../common/text/counts.ts';
-import type { ReportProgress } from '../../common/text/delayed-progress.ts';
+import { count } from '../../common/text/numbers.ts';
+import type { ReportProgress } from '../../common/text/progress.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import { withReadOnlyStore } from '../../runtime/read-only-log.ts';
 import type { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';

@@ -1,17 +1,8 @@
 /** Renders a dashboard's statistics as lines of text, 80 columns wide. */
 
+import { count, grouped, humanise, percent } from '../../common/text/numbers.ts';
 import type { DashboardStats, DashboardThread } from '../../runtime/dashboard/dashboard-stats.ts';
-import {
-  COUNTS,
-  describeSize,
-  formatAge,
-  formatCount,
-  formatInteger,
-  formatShort,
-  percent,
-  RATES,
-  shortBytes,
-} from '../../runtime/dashboard/format.ts';
+import { COUNTS, describeSize, formatAge, RATES } from '../../runtime/dashboard/format.ts';
 import { describeRoles } from '../../runtime/dashboard/log-changes.ts';
 import { unitUsage } from '../../runtime/dashboard/log-size.ts';
 import type { PositionState, Tape } from '../../runtime/dashboard/tape.ts';
@@ -45,8 +36,8 @@ export function screen(stats: DashboardStats): string[] {
   );
   const earlier = events.slice(EVENTS_AT_TOP);
   const lines = [
-    `tangolog: ${state}, epoch ${formatInteger(epoch)}, tail ${formatInteger(tail)}, ` +
-      `${formatCount(streams, 'stream')}`,
+    `tangolog: ${state}, epoch ${grouped(epoch)}, tail ${grouped(tail)}, ` +
+      `${count(streams, 'stream')}`,
     ...events.slice(0, EVENTS_AT_TOP),
     '',
     ...RATES.map((rate) => rateLine(stats, rate)),
@@ -58,7 +49,7 @@ export function screen(stats: DashboardStats): string[] {
     '',
     threadColumns('thread', 'roles', 'appends/s', 'log reads/s', 'messages/s'),
     ...threads.map(threadLine),
-    ...(moreThreads === 0 ? [] : [`and ${formatInteger(moreThreads)} more`]),
+    ...(moreThreads === 0 ? [] : [`and ${grouped(moreThreads)} more`]),
     ...(earlier.length === 0 ? [] : ['', ...earlier]),
   ];
   return lines.map(printable);
@@ -87,7 +78,7 @@ function rateLine(
 
 function countsLine({ totals }: DashboardStats): string {
   const shown = COUNTS.slice(0, COUNTS_SHOWN);
-  return shown.map(([name, title]) => `${title} ${formatInteger(totals[name])}`).join(', ');
+  return shown.map(([name, title]) => `${title} ${grouped(totals[name])}`).join(', ');
 }
 
 /**
@@ -105,7 +96,7 @@ function tapeLines({ from, to, cells, last }: Tape): string[] {
     const parts = cells.slice(partAt(column), partAt(column + 1));
     return symbolOf((state) => parts.some((cell) => cell[state] !== undefined));
   });
-  const ends = [formatInteger(from), formatInteger(to)];
+  const ends = [grouped(from), grouped(to)];
   return [
     `${ends[0]}${' '.repeat(Math.max(1, WIDTH - ends[0].length - ends[1].length))}${ends[1]}`,
     symbols.join(''),
@@ -122,7 +113,7 @@ function chainLines({ ranges, units, earlierRanges, spareUnits, size }: Dashboar
   const used = new Map(
     units.map((stats) => {
       const usage = unitUsage(stats, size);
-      return [stats.unit, 'share' in usage ? percent(usage.share) : shortBytes(usage.bytes)];
+      return [stats.unit, 'share' in usage ? percent(usage.share) : humanise(usage.bytes, 'bytes')];
     }),
   );
   const lines = ranges.map(({ from, to, extents }) => {
@@ -131,12 +122,12 @@ function chainLines({ ranges, units, earlierRanges, spareUnits, size }: Dashboar
         ? 'lost'
         : chain.map((unit) => `${unit} (${used.get(unit) ?? percent(0)})`).join(' → '),
     );
-    const end = to === undefined ? 'and above' : `to ${formatInteger(to - 1)}`;
-    return `positions ${formatInteger(from)} ${end}: units ${chains.join(', ')}`;
+    const end = to === undefined ? 'and above' : `to ${grouped(to - 1)}`;
+    return `positions ${grouped(from)} ${end}: units ${chains.join(', ')}`;
   });
-  const more = earlierRanges === 0 ? '' : `, ${formatCount(earlierRanges, 'earlier range')}`;
+  const more = earlierRanges === 0 ? '' : `, ${count(earlierRanges, 'earlier range')}`;
   const log = size === undefined ? '' : `; log size: ${describeSize(size)}`;
-  return [...lines.reverse(), `${formatCount(spareUnits, 'spare unit')}${more}${log}`];
+  return [...lines.reverse(), `${count(spareUnits, 'spare unit')}${more}${log}`];
 }
 
 function threadLine(threadStats: DashboardThread): string {
@@ -146,7 +137,7 @@ function threadLine(threadStats: DashboardThread): string {
   return threadColumns(
     String(thread),
     roles,
-    ...cells.map((value) => (value ? formatShort(value) : '')),
+    ...cells.map((value) => (value ? humanise(value) : '')),
   );
 }
 

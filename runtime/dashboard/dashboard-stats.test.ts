@@ -8,7 +8,6 @@ import { firstProjection, type Projection, ProjectionMap } from '../../actors/pr
 import { within } from '../../shared-memory/testing/within.ts';
 import { dashboardServer } from './dashboard.ts';
 import { StatsReader, Viewers } from './dashboard-stats.ts';
-import { formatShort, percent, shortBytes, shortTime } from './format.ts';
 import { html } from './html.ts';
 import { changesSince, describeChange, describeRoles } from './log-changes.ts';
 import { panels } from './panels.ts';
@@ -161,13 +160,6 @@ dashboardStats('escapes text in HTML', () => {
   const name = `<img src=x onerror="alert('1')">&`;
   const safe = '&lt;img src=x onerror=&quot;alert(&#39;1&#39;)&quot;&gt;&amp;';
   assert.is(html`<p title="${name}">${[html`${name}`]}</p>`.text, `<p title="${safe}">${safe}</p>`);
-});
-
-dashboardStats('rounds numbers to three significant digits', () => {
-  assert.equal([0, 1.234, 999.6, 12_345].map(formatShort), ['0', '1.2', '1 K', '12.3 K']);
-  assert.equal([0, 0.4, 999_600, 2e12].map(shortTime), ['–', '0.4 ns', '1 ms', '2,000 s']);
-  assert.equal([0, 1500, 33_100_000].map(shortBytes), ['0 B', '1.5 kB', '33.1 MB']);
-  assert.equal([0, 0.001, 0.5, 0.999, 1].map(percent), ['0 %', '< 1 %', '50 %', '> 99 %', '100 %']);
 });
 
 dashboardStats.run();

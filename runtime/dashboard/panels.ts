@@ -1,18 +1,9 @@
 /** Renders the live panels of the page as HTML, keyed by the id of their container element. */
 import type { Extent, Range } from '../../actors/projection.ts';
+import { count, grouped, humanise, percent } from '../../common/text/numbers.ts';
 import type { UnitStats } from '../stats/tango-stats.ts';
 import type { DashboardProcess, DashboardStats, DashboardThread } from './dashboard-stats.ts';
-import {
-  COUNTS,
-  describeSize,
-  formatAge,
-  formatCount,
-  formatInteger,
-  formatShort,
-  percent,
-  RATES,
-  shortBytes,
-} from './format.ts';
+import { COUNTS, describeSize, formatAge, RATES } from './format.ts';
 import { type Html, html } from './html.ts';
 import { describeRoles } from './log-changes.ts';
 import { type LogSize, unitUsage } from './log-size.ts';
@@ -43,8 +34,8 @@ function statePanel({ epoch, isReconfiguring, tail, streams }: DashboardStats): 
   const state = isReconfiguring
     ? html`<b class="busy">reconfiguring</b>`
     : html`<b class="well">serving</b>`;
-  const streamCount = formatCount(streams, 'stream');
-  return html`${state} epoch ${formatInteger(epoch)} · tail ${formatInteger(tail)} · ${streamCount}`;
+  const streamCount = count(streams, 'stream');
+  return html`${state} epoch ${grouped(epoch)} · tail ${grouped(tail)} · ${streamCount}`;
 }
 
 function ratesPanel({ history, totals, processes }: DashboardStats): Html {
@@ -58,8 +49,8 @@ function ratesPanel({ history, totals, processes }: DashboardStats): Html {
 <small>peak ${show(Math.max(0, ...values))}</small></div>`;
   });
   const counts = COUNTS.map(([name, title]) => {
-    const rate = now === undefined || now[name] === 0 ? '' : `${formatShort(now[name])}/s`;
-    return html`<div><dt>${title}</dt><dd>${formatInteger(totals[name])} <i>${rate}</i></dd></div>`;
+    const rate = now === undefined || now[name] === 0 ? '' : `${humanise(now[name])}/s`;
+    return html`<div><dt>${title}</dt><dd>${grouped(totals[name])} <i>${rate}</i></dd></div>`;
   });
   const scope =
     processes === undefined
@@ -86,20 +77,19 @@ function chart(values: readonly number[]): Html {
 function chainsPanel(statistics: DashboardStats): Html {
   const { ranges, earlierRanges, spareUnits, size } = statistics;
   const rows = ranges.map((range) => rangeRow(range, statistics)).reverse();
-  const earlier =
-    earlierRanges > 0 ? ` ${formatCount(earlierRanges, 'earlier range')} not shown.` : '';
+  const earlier = earlierRanges > 0 ? ` ${count(earlierRanges, 'earlier range')} not shown.` : '';
   const log = size === undefined ? '' : html`<p>Log size: ${describeSize(size)}</p>`;
-  return html`${log}${rows}<p><small>${formatCount(spareUnits, 'spare unit')}.${earlier}</small></p>`;
+  return html`${log}${rows}<p><small>${count(spareUnits, 'spare unit')}.${earlier}</small></p>`;
 }
 
 /** Renders the last range in detail. For an earlier range, which has an end, lists only the unit ids. */
 function rangeRow({ from, to, extents }: Range, statistics: DashboardStats): Html {
   if (to === undefined) {
     const chains = extents.map((extent) => chainRow(extent, statistics));
-    return html`<h3>Positions ${formatInteger(from)} and above</h3>${chains}`;
+    return html`<h3>Positions ${grouped(from)} and above</h3>${chains}`;
   }
   const chains = extents.map(({ chain }) => (chain.length === 0 ? 'lost' : chain.join(' → ')));
-  const range = `Positions ${formatInteger(from)} to ${formatInteger(to - 1)}`;
+  const range = `Positions ${grouped(from)} to ${grouped(to - 1)}`;
   return html`<p><small>${range}:</small> ${chains.join(', ')}</p>`;
 }
 
@@ -120,7 +110,7 @@ ${usageBar(stats, size)}</span>`;
 function usageBar(stats: UnitStats | undefined, size: LogSize | undefined): Html {
   if (stats === undefined) return html``;
   const usage = unitUsage(stats, size);
-  if ('bytes' in usage) return html`<small>${shortBytes(usage.bytes)} in memory</small>`;
+  if ('bytes' in usage) return html`<small>${humanise(usage.bytes, 'bytes')} in memory</small>`;
   const { share } = usage;
   const width = (100 * share).toFixed(1);
   return html`<svg class="full" viewBox="0 0 100 1" preserveAspectRatio="none" aria-hidden="true">
@@ -132,7 +122,7 @@ function threadsPanel({ threads, moreThreads }: DashboardStats): Html {
   const omitted =
     moreThreads === 0
       ? ''
-      : html`<p class="note"><small>And ${formatInteger(moreThreads)} more.</small></p>`;
+      : html`<p class="note"><small>And ${grouped(moreThreads)} more.</small></p>`;
   return html`<table class="threads"><thead><tr><th>thread</th><th>roles</th><th>appends/s</th>
 <th>log reads/s</th><th>messages/s</th></tr></thead><tbody>${rows}</tbody></table>${omitted}`;
 }
@@ -140,7 +130,7 @@ function threadsPanel({ threads, moreThreads }: DashboardStats): Html {
 function threadRow(statistics: DashboardThread): Html {
   const { thread, isAlive, isThis, rates } = statistics;
   const roles = `${describeRoles(statistics)}${isThis ? ' (dashboard)' : ''}`;
-  const cell = (value = 0): Html => html`<td>${value === 0 ? '' : formatShort(value)}</td>`;
+  const cell = (value = 0): Html => html`<td>${value === 0 ? '' : humanise(value)}</td>`;
   const exited = isAlive ? '' : 'exited: ';
   return html`<tr class="${isAlive ? '' : 'dead'}"><td>${thread}</td><td>${exited}${roles}</td>
 ${cell(rates?.appends)}${cell(rates?.reads)}${cell(rates?.received)}</tr>`;
@@ -179,17 +169,17 @@ const TAPE_HEIGHT = 20;
 function tapePanel({ tape, decidedMark, durableMark }: DashboardStats): Html {
   const { from, to, last } = tape;
   if (from === to)
-    return html`<p>The log is empty: everything below ${formatInteger(to)} is trimmed.</p>`;
+    return html`<p>The log is empty: everything below ${grouped(to)} is trimmed.</p>`;
   const disk =
     durableMark === undefined
       ? ''
-      : ` Positions below ${formatInteger(durableMark)} are on disk (green).`;
+      : ` Positions below ${grouped(durableMark)} are on disk (green).`;
   return html`${overview(tape, durableMark)}
-<p class="ends"><small>oldest position: ${formatInteger(from)}</small>
-<small>next position (tail): ${formatInteger(to)}</small></p>
+<p class="ends"><small>oldest position: ${grouped(from)}</small>
+<small>next position (tail): ${grouped(to)}</small></p>
 <h3>The last ${last.length} positions</h3>${lastPositions(last)}
 <p class="legend">${legend(tape)}</p>
-<p><small>All positions below ${formatInteger(decidedMark)} are written.${disk}</small></p>`;
+<p><small>All positions below ${grouped(decidedMark)} are written.${disk}</small></p>`;
 }
 
 /** Draws each cell as a bar that is stacked by state, and underlines the durable part of the log. */
@@ -210,7 +200,7 @@ function overview({ from, to, cells }: Tape, durableMark: number | undefined): H
   const disk = html`<rect class="disk" y="${TAPE_HEIGHT + 1}" width="${width}" height="2"/>`;
   const box = `0 0 ${cells.length} ${TAPE_HEIGHT + 3}`;
   return html`<svg class="tape" viewBox="${box}" preserveAspectRatio="none"
-role="img" aria-label="the log from ${formatInteger(from)} to ${formatInteger(to)}">${paths}${disk}</svg>`;
+role="img" aria-label="the log from ${grouped(from)} to ${grouped(to)}">${paths}${disk}</svg>`;
 }
 
 function sumOf(cell: Tape['cells'][number], states: readonly PositionState[]): number {

@@ -4,7 +4,7 @@
  */
 
 import { invalid } from '../../common/arguments.ts';
-import { formatInteger } from '../../runtime/dashboard/format.ts';
+import { grouped } from '../../common/text/numbers.ts';
 import { type Html, html } from '../../runtime/dashboard/html.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
 import { isSliceOver } from '../../runtime/log/time-slices.ts';
@@ -40,16 +40,14 @@ export async function entriesPage(context: HistoryContext, query: URLSearchParam
   const link = (text: string, at: number): Html =>
     html`<a href="${entriesLink({ map: name, find, from: `${at}` })}">${text}</a>`;
   const shown =
-    rows.length === 0
-      ? 'none'
-      : `${formatInteger(from + 1)} to ${formatInteger(from + rows.length)}`;
+    rows.length === 0 ? 'none' : `${grouped(from + 1)} to ${grouped(from + rows.length)}`;
   return html`<h2><bdi>${formatText(name)}</bdi></h2>
 <form action="entries"><input type="hidden" name="map" value="${name}">
 <input type="search" name="find" value="${find}" placeholder="part of a key" aria-label="part of a key">
 <button>Find</button></form>
 <table class="entries"><thead><tr><th>key</th><th>value</th></tr></thead><tbody>${rows}</tbody></table>
 <p class="ends note"><span>${from > 0 ? link('previous', Math.max(0, from - ENTRIES_MAX)) : ''}</span>
-<small>${shown} ${find === '' ? 'of' : 'found among'} ${formatInteger(map.size)}</small>
+<small>${shown} ${find === '' ? 'of' : 'found among'} ${grouped(map.size)}</small>
 <span>${found.length > ENTRIES_MAX ? link('next', from + ENTRIES_MAX) : ''}</span></p>`;
 }
 

@@ -3,12 +3,8 @@
  * `showsData` is true.
  */
 import type { LogMemory } from '../../actors/log-memory.ts';
-import {
-  formatAge,
-  formatInteger,
-  formatShort,
-  shortBytes,
-} from '../../runtime/dashboard/format.ts';
+import { grouped, humanise } from '../../common/text/numbers.ts';
+import { formatAge } from '../../runtime/dashboard/format.ts';
 import { type Html, html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
@@ -46,12 +42,12 @@ function objectsPanel({ objects, used }: Survey, client: LogClient, showsData: b
         ? html`<a href="${entriesLink({ map: name })}">${formatText(name)}</a>`
         : formatText(name);
     return html`<tr><td><bdi>${title}</bdi> <small>${formatText(type)}</small></td>
-<td>${elements === undefined ? '–' : formatInteger(elements)}</td>
-<td>${bytes === 0 ? '–' : shortBytes(bytes)}</td><td>${changes === 0 ? '' : formatShort(changes)}</td></tr>`;
+<td>${elements === undefined ? '–' : grouped(elements)}</td>
+<td>${bytes === 0 ? '–' : humanise(bytes, 'bytes')}</td><td>${changes === 0 ? '' : humanise(changes)}</td></tr>`;
   });
   const notes = [
-    `The objects use ${shortBytes(used)} in total.`,
-    `${limitSource(client)} allows up to ${shortBytes(dataBytesMax(client))}.`,
+    `The objects use ${humanise(used, 'bytes')} in total.`,
+    `${limitSource(client)} allows up to ${humanise(dataBytesMax(client), 'bytes')}.`,
     objects.hasMore ? 'Only the busiest and largest objects are shown.' : '',
     showsData
       ? ''
@@ -75,8 +71,8 @@ function locksPanel({ locks }: Survey, memory: LogMemory): Html {
     });
     const others = holders.length - listed.length;
     return html`<tr><td><bdi>${formatText(name)}</bdi></td>
-<td>${listed}${others === 0 ? '' : `and ${formatInteger(others)} more`}</td>
-<td>${formatInteger(waiting)}</td></tr>`;
+<td>${listed}${others === 0 ? '' : `and ${grouped(others)} more`}</td>
+<td>${grouped(waiting)}</td></tr>`;
   });
   return html`<table class="named"><thead><tr><th>lock</th><th>held by</th><th>waiting</th></tr>
 </thead><tbody>${rows}</tbody></table>${locks.hasMore ? note('More locks are held than are shown.') : ''}`;
@@ -111,9 +107,9 @@ function countsRow({ name, isPaused, waiting, running, failed, lateMs }: JobsRow
     lateMs < LATE_MS
       ? ''
       : html` <small class="busy">oldest job was due ${formatAge(lateMs / 1000)}</small>`;
-  return html`<tr><td><bdi>${formatText(name)}</bdi>${paused}${late}</td><td>${formatInteger(waiting)}</td>
-<td>${formatInteger(running)}</td>
-<td class="${failed > 0 ? 'failed' : ''}">${formatInteger(failed)}</td></tr>`;
+  return html`<tr><td><bdi>${formatText(name)}</bdi>${paused}${late}</td><td>${grouped(waiting)}</td>
+<td>${grouped(running)}</td>
+<td class="${failed > 0 ? 'failed' : ''}">${grouped(failed)}</td></tr>`;
 }
 
 function jobRows({ samples }: JobsRow): Html[] {

@@ -1,7 +1,7 @@
 /** `tangolog recover`: writes all that can be read of a store to a new store. */
 import { join, resolve } from 'node:path';
-import type { ReportProgress } from '../../../common/text/delayed-progress.ts';
 import { UsageError } from '../../../common/text/option-values.ts';
+import type { ReportProgress } from '../../../common/text/progress.ts';
 import { isDamage, reportReads, withStoreFile } from '../../../runtime/read-only-log.ts';
 import { ownershipOfCopy } from '../../../runtime/store/file-ownership.ts';
 import type { JournalFile } from '../../../runtime/store/journal-folder.ts';

@@ -1,6 +1,6 @@
 /** The report of `tangolog recover` (docs/operations/store-tools.md#recover), as data and as text. */
 import { show } from '../../../common/arguments.ts';
-import { count } from '../../../common/text/counts.ts';
+import { count } from '../../../common/text/numbers.ts';
 import { formatLine } from '../../../tango-objects/export/json-lines.ts';
 import type { LedgerEntry } from './lost-values.ts';
 import type { Range } from './ranges.ts';
