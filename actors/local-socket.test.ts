@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../common/tango-error.ts';
+import { onlyIf } from '../shared-memory/testing/amounts.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
 import { isBacklogFull, listen, newAddress, readLine } from './local-socket.ts';
 import { removeStaleSockets } from './socket-file.ts';
@@ -71,30 +72,32 @@ localSocket('has paths that fit where sockets are files', () => {
   }
 });
 
-localSocket('removes the files of processes that are gone, and nothing else', async () => {
-  if (process.platform === 'win32') return;
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-sockets-'));
-  try {
-    const dead = spawnSync(process.execPath, ['--version']).pid;
-    const [left, leftToo, foreign, note, alive] = [
-      `tangolog-${dead}-0123456789ab`,
-      `tangolog-${dead}-0123456789ab-12`,
-      `other-${dead}-0123456789ab`,
-      `tangolog-${dead}-ba9876543210`,
-      `tangolog-${process.pid}-0123456789ab`,
-    ];
-    for (const name of [left, leftToo, foreign, alive]) {
-      const server = createServer();
-      servers.push(server);
-      await listen(server, join(folder, name));
+onlyIf(process.platform !== 'win32', localSocket)(
+  'removes the files of processes that are gone, and nothing else',
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'tangolog-sockets-'));
+    try {
+      const dead = spawnSync(process.execPath, ['--version']).pid;
+      const [left, leftToo, foreign, note, alive] = [
+        `tangolog-${dead}-0123456789ab`,
+        `tangolog-${dead}-0123456789ab-12`,
+        `other-${dead}-0123456789ab`,
+        `tangolog-${dead}-ba9876543210`,
+        `tangolog-${process.pid}-0123456789ab`,
+      ];
+      for (const name of [left, leftToo, foreign, alive]) {
+        const server = createServer();
+        servers.push(server);
+        await listen(server, join(folder, name));
+      }
+      writeFileSync(join(folder, note), 'no socket');
+      removeStaleSockets(folder);
+      assert.equal(readdirSync(folder).sort(), [foreign, alive, note].sort());
+    } finally {
+      rmSync(folder, { recursive: true });
     }
-    writeFileSync(join(folder, note), 'no socket');
-    removeStaleSockets(folder);
-    assert.equal(readdirSync(folder).sort(), [foreign, alive, note].sort());
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
-});
+  },
+);
 
 localSocket('retries after Windows has waited in vain for a busy listener', () => {
   const { path } = newAddress('win32');

@@ -7,7 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mailboxBytes } from '../actors/log-memory.ts';
 import { TangoError } from '../common/tango-error.ts';
-import { inLongRun, someOf } from '../shared-memory/testing/amounts.ts';
+import { inLongRun, onlyIf, someOf } from '../shared-memory/testing/amounts.ts';
 import { within } from '../shared-memory/testing/within.ts';
 import { attach, open } from './open.ts';
 import { checkOpenOptions, defaultAttachMax, type OpenOptions } from './options/open-options.ts';
@@ -463,10 +463,9 @@ inLongRun(opening)('lets the process exit with an idle attached thread and a cur
   assert.is(await runScript(script), 'data\n');
 });
 
-inLongRun(opening)(
+onlyIf(process.platform !== 'win32', inLongRun(opening))(
   'works on platforms where sockets are files, and removes the files',
   async () => {
-    if (process.platform === 'win32') return;
     const folder = mkdtempSync(join(tmpdir(), 'tangolog-sockets-'));
     const script = `
     import { readdirSync } from 'node:fs';

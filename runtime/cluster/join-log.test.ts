@@ -1,12 +1,11 @@
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import { joinLog } from './join-log.ts';
 import { EtcdAdmin } from './testing/etcd-admin.ts';
-import { ETCD_VERSION, EtcdCluster } from './testing/etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from './testing/etcd-cluster.ts';
 
-const clusteredLog = suite('clustered log');
+const test = etcdSuite('clustered log');
 
 const SIZES = { entryBytesMax: 65_536, logBytes: Infinity, backpointers: 4 };
 const OLD_DEFAULT = 268_435_456;
@@ -27,22 +26,14 @@ async function sizesWith(prefix: string, given: OpenOptions = {}): Promise<objec
   }
 }
 
-function test(name: string, body: () => Promise<void>): void {
-  if (ETCD_VERSION !== undefined) clusteredLog(name, body);
-}
-
-if (ETCD_VERSION === undefined) {
-  clusteredLog('needs an etcd', () => {});
-} else {
-  clusteredLog.before(async () => {
-    cluster = await EtcdCluster.start();
-    admin = new EtcdAdmin({ endpoints: cluster.endpoints });
-  });
-  clusteredLog.after(async () => {
-    admin.close();
-    await cluster.stop();
-  });
-}
+test.before(async () => {
+  cluster = await EtcdCluster.start();
+  admin = new EtcdAdmin({ endpoints: cluster.endpoints });
+});
+test.after(async () => {
+  admin.close();
+  await cluster.stop();
+});
 
 test('a new log stores its sizes, including the defaults', async () => {
   assert.equal(await sizesWith('new', { backpointers: 8 }), { ...DEFAULT_SIZES, backpointers: 8 });
@@ -103,4 +94,4 @@ test('the log has the same capacity in each process, whatever its replica count'
   assert.is(await sizesWith('wide', { storageUnits: 2 }), 'ERR_INVALID_ARGUMENT');
 });
 
-clusteredLog.run();
+test.run();

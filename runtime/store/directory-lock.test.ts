@@ -17,7 +17,7 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
-import { amount } from '../../shared-memory/testing/amounts.ts';
+import { amount, onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { lockedError, thisThread } from './directory-holder.ts';
 import { type DirectoryLock, holderOf, lockDirectory } from './directory-lock.ts';
@@ -336,19 +336,21 @@ directoryLock('reports why a directory is unusable', async () => {
   assert.ok(statSync(file).isFile());
 });
 
-directoryLock('reports a directory that is not writable', async () => {
-  if (process.platform === 'win32') return;
-  const path = join(directory, 'closed');
-  chmodSync(directory, 0o755);
-  mkdirSync(path, { mode: 0o555 });
-  const isRoot = process.geteuid?.() === 0;
-  // Drop root privileges, because root can write anywhere.
-  if (isRoot) process.seteuid?.(65534);
-  const text = await lockError(path).finally(() => {
-    if (isRoot) process.seteuid?.(0);
-  });
-  assert.match(text, `ERR_INVALID_ARGUMENT`);
-  assert.match(text, /able to write there: .*: EACCES/);
-});
+onlyIf(process.platform !== 'win32', directoryLock)(
+  'reports a directory that is not writable',
+  async () => {
+    const path = join(directory, 'closed');
+    chmodSync(directory, 0o755);
+    mkdirSync(path, { mode: 0o555 });
+    const isRoot = process.geteuid?.() === 0;
+    // Drop root privileges, because root can write anywhere.
+    if (isRoot) process.seteuid?.(65534);
+    const text = await lockError(path).finally(() => {
+      if (isRoot) process.seteuid?.(0);
+    });
+    assert.match(text, `ERR_INVALID_ARGUMENT`);
+    assert.match(text, /able to write there: .*: EACCES/);
+  },
+);
 
 directoryLock.run();

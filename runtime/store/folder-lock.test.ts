@@ -14,6 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { holderOf, lockDirectory } from './directory-lock.ts';
 
@@ -70,10 +71,9 @@ function codeOf(locked: Promise<unknown>): Promise<string> {
   );
 }
 
-folderLock(
+onlyIf(process.platform === 'linux', folderLock)(
   'is respected while its process is alive, and then replaced by exactly one contender',
   async () => {
-    if (process.platform !== 'linux') return;
     const { pid } = await startEarlier();
     assert.match(await codeOf(lockDirectory(directory, 'open', ENDLESS_MS)), `ERR_LOCKED`);
     assert.is((await holderOf(directory, ENDLESS_MS))?.pid, pid);

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { AttributeRoster } from './attribute-roster.ts';
 import { NO_JOINING, PROCESS_MAX, type ProcessRoster } from './process-roster.ts';
 import { RangeRoster } from './range-roster.ts';
@@ -38,15 +39,24 @@ function hasAttributes(descriptor: number): boolean {
   }
 }
 
-for (const [kind, Roster, isSupported] of [
-  ['ranges', RangeRoster, hasByteRanges],
-  ['attributes', AttributeRoster, hasAttributes],
+/** Checks a feature on a file in the folder for temporary files. */
+function supports(hasFeature: (descriptor: number) => boolean): boolean {
+  const probe = mkdtempSync(join(tmpdir(), 'tangolog-roster-'));
+  const descriptor = openSync(join(probe, 'log'), 'a+');
+  const isSupported = hasFeature(descriptor);
+  closeSync(descriptor);
+  rmSync(probe, { recursive: true });
+  return isSupported;
+}
+
+const withAttributes = onlyIf(supports(hasAttributes), rosters);
+
+for (const [kind, Roster, define] of [
+  ['ranges', RangeRoster, onlyIf(supports(hasByteRanges), rosters)],
+  ['attributes', AttributeRoster, withAttributes],
 ] as const) {
   const test = (name: string, run: (create: () => ProcessRoster) => void): void =>
-    rosters(`${kind}: ${name}`, () => {
-      if (isSupported(openFile())) run(() => new Roster(openFile()));
-      else console.log(`  skipped, because this system has no ${kind}`);
-    });
+    define(`${kind}: ${name}`, () => run(() => new Roster(openFile())));
 
   test('lists the processes that have entered, through every descriptor', (create) => {
     const numbers = [1, 2, 777, PROCESS_MAX];
@@ -98,9 +108,8 @@ for (const [kind, Roster, isSupported] of [
   });
 }
 
-rosters('attributes: forgets exited processes, and all processes after a reset', () => {
+withAttributes('attributes: forgets exited processes, and all processes after a reset', () => {
   const descriptor = openFile();
-  if (!hasAttributes(descriptor)) return;
   const { buffer } = Float64Array.of(2 ** 30, 0);
   addon().setAttrSync(descriptor, 'user.tangolog.9', buffer, 0, buffer.byteLength);
   const roster = new AttributeRoster(descriptor);

@@ -6,19 +6,31 @@
  */
 export const IS_LONG = process.env.LONG === '1';
 
+/** A uvu suite, or a function that defines a test in one. */
+interface Define {
+  (name: string, body: never): void;
+  skip?(name: string, body: never): void;
+}
+
 /** Returns the value of the environment variable if it is set, and otherwise `short` or `long`. */
 export function amount(variable: string, { short, long }: { short: number; long: number }): number {
   return Number(process.env[variable] ?? (IS_LONG ? long : short));
 }
 
+/**
+ * Returns the suite if its tests can run here. Otherwise returns a stand-in that reports its tests as skipped
+ * and ignores its hooks: `onlyIf(isRoot, suite)('name', body)`.
+ */
+export function onlyIf<Suite extends Define>(canRun: boolean, suite: Suite): Suite {
+  if (canRun) return suite;
+  const ignore = Object.assign(() => {}, { each() {} });
+  const skip: Define = (name, body) => suite.skip?.(name, body);
+  return Object.assign(skip, suite, { before: ignore, after: ignore });
+}
+
 /** Defines a test that only the long run executes: `inLongRun(suite)('name', body)`. */
-export function inLongRun<
-  Define extends ((name: string, body: never) => void) & { skip?: unknown },
->(define: Define): (...test: Parameters<Define>) => void {
-  return (...test) => {
-    if (IS_LONG) define(test[0], test[1] as never);
-    else if (typeof define.skip === 'function') define.skip(...test);
-  };
+export function inLongRun<Suite extends Define>(suite: Suite): Suite {
+  return onlyIf(IS_LONG, suite);
 }
 
 /** Returns all items in the long run, and otherwise `few` items spread evenly over the list. */

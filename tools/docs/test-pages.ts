@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ETCD_VERSION, EtcdCluster } from '../../runtime/cluster/testing/etcd-cluster.ts';
+import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { findRoot } from '../tidy/source-tree.ts';
 import {
@@ -72,8 +73,8 @@ export function testPages(
   if (isTyped) tests('the TypeScript programs compile', () => compile(files));
   for (const { path, folder, programs } of pages) {
     for (const program of select(runnable(programs), path)) {
-      tests(`${path}:${program.line}`, async () => {
-        if (needsEtcd(program) && etcd === undefined) return;
+      const canRun = !needsEtcd(program) || ETCD_VERSION !== undefined;
+      onlyIf(canRun, tests)(`${path}:${program.line}`, async () => {
         await run(join(files, folder), mkdtempSync(join(scratch, 'run-')), program);
       });
     }

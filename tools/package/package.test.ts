@@ -19,7 +19,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
+import { inLongRun, onlyIf, someOf } from '../../shared-memory/testing/amounts.ts';
 import { findRoot, importsOf } from '../tidy/source-tree.ts';
 import { PROGRAMS } from './programs.ts';
 
@@ -125,10 +125,12 @@ packed('can be imported', async () => {
   assert.is(await run(process.execPath, ['run.mjs']), 'one 42 TangoMap\n');
 });
 
-packed('can be required if Node supports require() of ES modules', async () => {
-  if (!('require_module' in process.features)) return;
-  assert.is(await run(process.execPath, ['run.cjs']), 'one 42 TangoMap\n');
-});
+onlyIf('require_module' in process.features, packed)(
+  'can be required if Node supports require() of ES modules',
+  async () => {
+    assert.is(await run(process.execPath, ['run.cjs']), 'one 42 TangoMap\n');
+  },
+);
 
 packed('includes the command line', async () => {
   const { version } = require('tangolog/package.json') as { version: string };

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { open } from '../../../tango-objects/tango.ts';
 import { findRoot } from '../../../tools/tidy/source-tree.ts';
 import { runCommands } from '../../commands.ts';
@@ -194,15 +194,16 @@ command(
   },
 );
 
-if (process.platform === 'linux') {
-  inLongRun(command)('leaves no store if the target runs out of space', () => {
+onlyIf(process.platform === 'linux', inLongRun(command))(
+  'leaves no store if the target runs out of space',
+  () => {
     const to = join(folder, 'full');
     const args = [process.execPath, CLI, 'recover', storeWith({ bytes: file }), to];
     const { status, stderr } = spawnSync('bash', ['-c', 'ulimit -f 32; exec "$@"', '-', ...args]);
     assert.match(String(stderr), /^ERR_DISK_FULL: /m);
     assert.equal([status, fs.readdirSync(to)], [1, []]);
-  });
-}
+  },
+);
 
 for (const processes of [false, true]) {
   inLongRun(command)(`reads a store that is open, with processes: ${processes}`, async () => {

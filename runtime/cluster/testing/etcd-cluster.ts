@@ -1,10 +1,11 @@
-/** The etcd cluster of local-etcd.ts, for tests. Importing it prints a notice if etcd is not installed. */
+/** The etcd cluster of local-etcd.ts, for tests. */
+import { suite, type Test } from 'uvu';
+import { onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { ETCD_VERSION } from '../local-etcd.ts';
 
 export { ETCD_VERSION, EtcdCluster, type Member } from '../local-etcd.ts';
 
-if (ETCD_VERSION === undefined) {
-  console.log(
-    'etcd was not found on the PATH or in TANGOLOG_ETCD. Tests that need etcd are skipped.',
-  );
+/** Returns a suite whose tests are skipped if etcd is neither on the PATH nor in TANGOLOG_ETCD. */
+export function etcdSuite(title: string): Test<Record<string, unknown>> {
+  return onlyIf(ETCD_VERSION !== undefined, suite(title));
 }

@@ -1,5 +1,4 @@
 /** Tests the log under failures of etcd members and of the network. */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
@@ -7,7 +6,7 @@ import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { appendText, type Opened, opened } from './cluster-contract.ts';
 import { EtcdAdmin } from './etcd-admin.ts';
-import { ETCD_VERSION, EtcdCluster, type Member } from './etcd-cluster.ts';
+import { EtcdCluster, etcdSuite, type Member } from './etcd-cluster.ts';
 import { openIn } from './etcd-logs.ts';
 import { FaultyProxy } from './faulty-proxy.ts';
 import { Load } from './load.ts';
@@ -22,7 +21,7 @@ const WAIT_MS = 60_000 + 10_000 * Math.max(ROUNDS, CHAOS);
  * sessions.
  */
 const LONG_MS = 60_000;
-const faults = suite('log in etcd, under faults');
+const faults = etcdSuite('log in etcd, under faults');
 
 let cluster: EtcdCluster;
 let admin: EtcdAdmin;
@@ -89,24 +88,20 @@ async function findLeader(): Promise<Member> {
 }
 
 function test(name: string, body: () => Promise<void>): void {
-  if (ETCD_VERSION !== undefined) faults(name, () => within(WAIT_MS, name, body()));
+  faults(name, () => within(WAIT_MS, name, body()));
 }
 
-if (ETCD_VERSION === undefined) {
-  faults('needs an etcd', () => {});
-} else {
-  faults.before(async () => {
-    cluster = await EtcdCluster.start({ members: 3 });
-    admin = new EtcdAdmin({ endpoints: cluster.endpoints });
-  });
-  faults.after.each(async () => {
-    await Promise.all(all.splice(0).map(({ log }) => log.close()));
-  });
-  faults.after(async () => {
-    admin.close();
-    await cluster.stop();
-  });
-}
+faults.before(async () => {
+  cluster = await EtcdCluster.start({ members: 3 });
+  admin = new EtcdAdmin({ endpoints: cluster.endpoints });
+});
+faults.after.each(async () => {
+  await Promise.all(all.splice(0).map(({ log }) => log.close()));
+});
+faults.after(async () => {
+  admin.close();
+  await cluster.stop();
+});
 
 test('killing leaders under load loses and duplicates nothing', async () => {
   const load = new Load(await open(3));

@@ -9,7 +9,7 @@ import { extname, join as joinPath } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
-import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { Status } from '../etcd/etcd-failure.ts';
@@ -32,8 +32,9 @@ let admin: EtcdAdmin;
 let folder: string;
 
 function test(name: string, body: () => Promise<void>, isPossible = true): void {
-  if (ETCD_VERSION === undefined || !isPossible) return;
-  rejections(name, () => within(WAIT_MS, name, body()));
+  onlyIf(ETCD_VERSION !== undefined && isPossible, rejections)(name, () =>
+    within(WAIT_MS, name, body()),
+  );
 }
 
 rejections.before(async () => {

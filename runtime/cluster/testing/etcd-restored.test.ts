@@ -2,21 +2,20 @@
  * When etcd is restored to an earlier state, processes that have seen later entries must stop using the
  * log.
  */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { copyLog } from '../etcd/etcd-log.ts';
 import { appendText, type Opened, opened } from './cluster-contract.ts';
-import { ETCD_VERSION, EtcdCluster } from './etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from './etcd-cluster.ts';
 import { openIn, SHAPE } from './etcd-logs.ts';
 import { FaultyProxy } from './faulty-proxy.ts';
 
 const WAIT_MS = 60_000;
 /** Long enough that no session expires during a test. */
 const LONG_MS = 60_000;
-const restored = suite('an etcd that was restored');
+const restored = etcdSuite('an etcd that was restored');
 
 let cluster: EtcdCluster;
 let prefixes = 0;
@@ -50,23 +49,19 @@ function codeOf(call: Promise<unknown>): Promise<string> {
 }
 
 function test(name: string, body: () => Promise<void>): void {
-  if (ETCD_VERSION !== undefined) restored(name, () => within(WAIT_MS, name, body()));
+  restored(name, () => within(WAIT_MS, name, body()));
 }
 
-if (ETCD_VERSION === undefined) {
-  restored('needs an etcd', () => {});
-} else {
-  restored.before(async () => {
-    cluster = await EtcdCluster.start();
-  });
-  restored.before.each(() => {
-    prefix = `restored${++prefixes}`;
-  });
-  restored.after.each(async () => {
-    await Promise.all(all.splice(0).map(({ log }) => log.close()));
-  });
-  restored.after(() => cluster.stop());
-}
+restored.before(async () => {
+  cluster = await EtcdCluster.start();
+});
+restored.before.each(() => {
+  prefix = `restored${++prefixes}`;
+});
+restored.after.each(async () => {
+  await Promise.all(all.splice(0).map(({ log }) => log.close()));
+});
+restored.after(() => cluster.stop());
 
 test('closes processes that have seen lost entries, and rejects their writes', async () => {
   const one = await open();

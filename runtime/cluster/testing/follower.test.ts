@@ -1,5 +1,4 @@
 /** etcd watches can silently skip events. A follower must detect the gap and read the missing events. */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { readMark } from '../etcd/catch-up.ts';
@@ -9,11 +8,11 @@ import { checkEtcdOptions } from '../etcd/etcd-options.ts';
 import { EtcdWatcher } from '../etcd/etcd-watcher.ts';
 import { decode, encode } from '../etcd/protobuf.ts';
 import { appendText, opened } from './cluster-contract.ts';
-import { ETCD_VERSION, EtcdCluster } from './etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from './etcd-cluster.ts';
 import { openIn } from './etcd-logs.ts';
 import { Recorder } from './recorder.ts';
 
-const follower = suite('follower');
+const follower = etcdSuite('follower');
 
 /** A client whose watches drop the events at chosen revisions. */
 class LossyClient extends EtcdClient {
@@ -78,14 +77,10 @@ async function waitsForListener(): Promise<void> {
   await cluster.stop();
 }
 
-if (ETCD_VERSION === undefined) {
-  follower('needs an etcd', () => {});
-} else {
-  follower('detects that a watch has missed batches and trims', () =>
-    missesSome((one) => one % 5 === 0),
-  );
-  follower('reads no more of a long log than its listener takes', waitsForListener);
-  follower('detects that a watch has stopped delivering events', () => missesSome(() => true));
-}
+follower('detects that a watch has missed batches and trims', () =>
+  missesSome((one) => one % 5 === 0),
+);
+follower('reads no more of a long log than its listener takes', waitsForListener);
+follower('detects that a watch has stopped delivering events', () => missesSome(() => true));
 
 follower.run();

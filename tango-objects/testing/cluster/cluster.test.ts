@@ -5,10 +5,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
@@ -18,7 +17,7 @@ import { codeOf } from '../support/opened-logs.ts';
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 const SESSION_MS = 2000;
 
-const cluster = suite('a log in etcd');
+const test = etcdSuite('a log in etcd');
 
 let etcd: EtcdCluster;
 let prefixes = 0;
@@ -39,21 +38,13 @@ async function openTwo(options: OpenOptions = {}): Promise<[Tango, Tango]> {
   return [await opening(all), await opening(all)];
 }
 
-function test(name: string, body: () => Promise<void>): void {
-  if (ETCD_VERSION !== undefined) cluster(name, body);
-}
-
-if (ETCD_VERSION === undefined) {
-  cluster('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});
-} else {
-  cluster.before(async () => {
-    etcd = await EtcdCluster.start();
-  });
-  cluster.after.each(async () => {
-    await Promise.all(opened.splice(0).map((tango) => tango.close()));
-  });
-  cluster.after(() => etcd.stop());
-}
+test.before(async () => {
+  etcd = await EtcdCluster.start();
+});
+test.after.each(async () => {
+  await Promise.all(opened.splice(0).map((tango) => tango.close()));
+});
+test.after(() => etcd.stop());
 
 test('objects and transactions work across processes and threads', async () => {
   const [one, other] = await openTwo();
@@ -306,4 +297,4 @@ test('rejects invalid and unsupported options', async () => {
   }
 });
 
-cluster.run();
+test.run();

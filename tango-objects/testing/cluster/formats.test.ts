@@ -2,13 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { encodeEntries } from '../../../runtime/cluster/entry-batch.ts';
 import { FIRST_BASE, FORMAT } from '../../../runtime/cluster/etcd/log-keys.ts';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { openIn } from '../../../runtime/cluster/testing/etcd-logs.ts';
 import { Recorder } from '../../../runtime/cluster/testing/recorder.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
@@ -18,18 +17,17 @@ import { open, type Tango } from '../../tango.ts';
 import { abortedAtNextThread, digestsIn, setFormat, withoutMemory } from '../disk/refused-opens.ts';
 import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
-const formats = suite('formats in etcd');
+const formats = etcdSuite('formats in etcd');
 const logs = new OpenedLogs();
 
 let cluster: EtcdCluster;
 let admin: EtcdAdmin;
 
 function test(name: string, body: () => Promise<void>): void {
-  if (ETCD_VERSION !== undefined) formats(name, () => within(60_000, name, body()));
+  formats(name, () => within(60_000, name, body()));
 }
 
 formats.before(async () => {
-  if (ETCD_VERSION === undefined) return;
   cluster = await EtcdCluster.start();
   admin = new EtcdAdmin({ endpoints: cluster.endpoints });
 });
@@ -37,8 +35,8 @@ formats.before(async () => {
 formats.after.each(() => logs.close());
 
 formats.after(async () => {
-  admin?.close();
-  await cluster?.stop();
+  admin.close();
+  await cluster.stop();
 });
 
 async function openAt(prefix: string, options: OpenOptions = {}): Promise<Tango> {

@@ -1,8 +1,7 @@
 /** Tests against an etcd whose request limits are lower than the defaults. */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../tango.ts';
@@ -16,15 +15,11 @@ const FLAGS = [
   ...['--max-txn-ops', '4'],
   ...['--max-concurrent-streams', '2'],
 ];
-const limited = suite('etcd with lowered limits');
+const limited = etcdSuite('etcd with lowered limits');
 
-if (ETCD_VERSION === undefined) {
-  limited('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});
-} else {
-  inLongRun(limited)('splits migrations, batches, reads and trims to fit the limits', () =>
-    within(WAIT_MS, 'a log in a limited etcd', useLimited()),
-  );
-}
+inLongRun(limited)('splits migrations, batches, reads and trims to fit the limits', () =>
+  within(WAIT_MS, 'a log in a limited etcd', useLimited()),
+);
 
 async function useLimited(): Promise<void> {
   const cluster = await EtcdCluster.start({ flags: FLAGS });

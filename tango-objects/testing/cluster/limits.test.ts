@@ -2,11 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { FaultyProxy } from '../../../runtime/cluster/testing/faulty-proxy.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
@@ -17,7 +16,7 @@ import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
 
-const limits = suite('limits in etcd');
+const limits = etcdSuite('limits in etcd');
 const logs = new OpenedLogs();
 
 let cluster: EtcdCluster;
@@ -25,11 +24,10 @@ let admin: EtcdAdmin;
 let folder: string;
 
 function test(name: string, body: () => Promise<void>): void {
-  if (ETCD_VERSION !== undefined) limits(name, () => within(180_000, name, body()));
+  limits(name, () => within(180_000, name, body()));
 }
 
 limits.before(async () => {
-  if (ETCD_VERSION === undefined) return;
   folder = mkdtempSync(join(tmpdir(), 'tangolog-limits-'));
   cluster = await EtcdCluster.start();
   admin = new EtcdAdmin({ endpoints: cluster.endpoints });
@@ -38,7 +36,6 @@ limits.before(async () => {
 limits.after.each(() => logs.close());
 
 limits.after(async () => {
-  if (ETCD_VERSION === undefined) return;
   admin.close();
   await cluster.stop();
   rmSync(folder, { recursive: true });

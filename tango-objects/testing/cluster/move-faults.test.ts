@@ -8,12 +8,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { type Break, BreakingProxy } from '../../../runtime/cluster/testing/breaking-proxy.ts';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
@@ -37,7 +36,7 @@ const STEPS = {
 };
 const [, , LAST_STEP, OPENING] = Object.values(STEPS);
 
-const moves = suite('moves to a cluster, under faults');
+const moves = etcdSuite('moves to a cluster, under faults');
 
 let etcd: EtcdCluster;
 let admin: EtcdAdmin;
@@ -96,23 +95,19 @@ async function increment(tango: Tango, last: number): Promise<number> {
 }
 
 function test(name: string, body: () => Promise<void>): void {
-  if (ETCD_VERSION !== undefined) moves(name, () => within(WAIT_MS, name, body()));
+  moves(name, () => within(WAIT_MS, name, body()));
 }
 
-if (ETCD_VERSION === undefined) {
-  moves('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});
-} else {
-  moves.before(async () => {
-    etcd = await EtcdCluster.start();
-    admin = new EtcdAdmin({ endpoints: etcd.endpoints });
-    folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-  });
-  moves.after(async () => {
-    admin.close();
-    await etcd.stop();
-    rmSync(folder, { recursive: true });
-  });
-}
+moves.before(async () => {
+  etcd = await EtcdCluster.start();
+  admin = new EtcdAdmin({ endpoints: etcd.endpoints });
+  folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+});
+moves.after(async () => {
+  admin.close();
+  await etcd.stop();
+  rmSync(folder, { recursive: true });
+});
 
 for (const [step, at] of Object.entries(STEPS)) {
   for (const arrives of [false, true]) {

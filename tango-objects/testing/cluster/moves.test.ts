@@ -13,7 +13,7 @@ import type { DataEntry } from '../../../runtime/log/log-entry.ts';
 import type { MigrateOptions } from '../../../runtime/options/call-options.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { processOf } from '../../../shared-memory/process-table.ts';
-import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { codeOf, viewsOf } from '../support/opened-logs.ts';
@@ -84,79 +84,80 @@ inLongRun(moves)(
   },
 );
 
-if (ETCD_VERSION !== undefined) {
-  inLongRun(moves)('the signal passed to open() does not affect a later migration', async () => {
-    const etcd = await EtcdCluster.start();
-    const opening = new AbortController();
-    const tango = await open({ ...SMALL, signal: opening.signal });
-    opening.abort();
-    const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
-    await moved.close();
-    await etcd.stop();
-  });
+const inEtcd = onlyIf(ETCD_VERSION !== undefined, moves);
 
-  inLongRun(moves)('other processes open a log that has grown with its full capacity', async () => {
-    const cluster = await EtcdCluster.start();
-    const etcd = { endpoints: cluster.endpoints, prefix: 'p' };
-    const logBytes = 2 ** 20;
-    const tango = await open({ ...SMALL, logBytes, compaction: false });
-    await tango.log.reconfigure({ add: 2 });
-    // Append more than one chain can hold.
-    for (let i = 0; i < 300; i++) await tango.log.append(new Uint8Array(4000));
-    const moved = await tango.migrate({ etcd });
-    const other = await within(20_000, 'another process', open({ actorThreads: 1, etcd }));
-    assert.is(await other.log.append(new Uint8Array(1)), 300);
-    assert.is(await codeOf(() => other.log.reconfigure({ add: 2 })), 'ERR_UNSUPPORTED');
-    await Promise.all([moved.close(), other.close()]);
-    await cluster.stop();
-  });
+inLongRun(inEtcd)('the signal passed to open() does not affect a later migration', async () => {
+  const etcd = await EtcdCluster.start();
+  const opening = new AbortController();
+  const tango = await open({ ...SMALL, signal: opening.signal });
+  opening.abort();
+  const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
+  await moved.close();
+  await etcd.stop();
+});
 
-  inLongRun(moves)('a migration that a trim overtakes fails and can be retried', async () => {
-    const cluster = await EtcdCluster.start();
-    const trims = {
-      'a prefix that is not copied yet': ({ log }: Tango) => log.trimPrefixSync(log.tailSync() - 1),
-      'an entry that is copied already': ({ log }: Tango) => log.trimSync(3),
+inLongRun(inEtcd)('other processes open a log that has grown with its full capacity', async () => {
+  const cluster = await EtcdCluster.start();
+  const etcd = { endpoints: cluster.endpoints, prefix: 'p' };
+  const logBytes = 2 ** 20;
+  const tango = await open({ ...SMALL, logBytes, compaction: false });
+  await tango.log.reconfigure({ add: 2 });
+  // Append more than one chain can hold.
+  for (let i = 0; i < 300; i++) await tango.log.append(new Uint8Array(4000));
+  const moved = await tango.migrate({ etcd });
+  const other = await within(20_000, 'another process', open({ actorThreads: 1, etcd }));
+  assert.is(await other.log.append(new Uint8Array(1)), 300);
+  assert.is(await codeOf(() => other.log.reconfigure({ add: 2 })), 'ERR_UNSUPPORTED');
+  await Promise.all([moved.close(), other.close()]);
+  await cluster.stop();
+});
+
+inLongRun(inEtcd)('a migration that a trim overtakes fails and can be retried', async () => {
+  const cluster = await EtcdCluster.start();
+  const trims = {
+    'a prefix that is not copied yet': ({ log }: Tango) => log.trimPrefixSync(log.tailSync() - 1),
+    'an entry that is copied already': ({ log }: Tango) => log.trimSync(3),
+  };
+  for (const [what, trim] of Object.entries(trims)) {
+    const tango = await open({ ...SMALL, compaction: false });
+    // Enough data for three batches.
+    for (let i = 0; i < 600; i++) tango.log.appendSync(new Uint8Array(4000));
+    await tango.log.trim(1);
+    const { holds } = viewsOf(tango);
+    const hold = holds.hold.bind(holds);
+    // The migration acquires a new hold after each batch.
+    holds.hold = (position) => {
+      if (position > 0) {
+        holds.hold = hold;
+        trim(tango);
+      }
+      hold(position);
     };
-    for (const [what, trim] of Object.entries(trims)) {
-      const tango = await open({ ...SMALL, compaction: false });
-      // Enough data for three batches.
-      for (let i = 0; i < 600; i++) tango.log.appendSync(new Uint8Array(4000));
-      await tango.log.trim(1);
-      const { holds } = viewsOf(tango);
-      const hold = holds.hold.bind(holds);
-      // The migration acquires a new hold after each batch.
-      holds.hold = (position) => {
-        if (position > 0) {
-          holds.hold = hold;
-          trim(tango);
-        }
-        hold(position);
-      };
-      const etcd = { endpoints: cluster.endpoints, prefix: what.replaceAll(' ', '-') };
-      assert.is(await codeOf(() => tango.migrate({ etcd })), 'ERR_TRIMMED', what);
-      await using moved = await tango.migrate({ etcd });
-      assert.is.not(moved.log.readSync(3).kind, 'data', what);
-      assert.is(moved.log.readSync(599).kind, 'data', what);
-    }
-    await cluster.stop();
-  });
+    const etcd = { endpoints: cluster.endpoints, prefix: what.replaceAll(' ', '-') };
+    assert.is(await codeOf(() => tango.migrate({ etcd })), 'ERR_TRIMMED', what);
+    await using moved = await tango.migrate({ etcd });
+    assert.is.not(moved.log.readSync(3).kind, 'data', what);
+    assert.is(moved.log.readSync(599).kind, 'data', what);
+  }
+  await cluster.stop();
+});
 
-  moves('no thread can append to a migrated log, even after its owner has exited', async () => {
+inEtcd('no thread can append to a migrated log, even after its owner has exited', async () => {
+  const etcd = await EtcdCluster.start();
+  const tango = await open(SMALL);
+  const { sequencer } = new LogMemory(tango.handle.buffers);
+  const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
+  assert.not(sequencer.breakLock(sequencer.lockOwner()));
+  await moved.close();
+  await etcd.stop();
+});
+
+inLongRun(inEtcd)(
+  'a thread that appends continuously during a migration loses nothing',
+  async () => {
     const etcd = await EtcdCluster.start();
-    const tango = await open(SMALL);
-    const { sequencer } = new LogMemory(tango.handle.buffers);
-    const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
-    assert.not(sequencer.breakLock(sequencer.lockOwner()));
-    await moved.close();
-    await etcd.stop();
-  });
-
-  inLongRun(moves)(
-    'a thread that appends continuously during a migration loses nothing',
-    async () => {
-      const etcd = await EtcdCluster.start();
-      const tango = await open({ actorThreads: 1, logBytes: 2 ** 25 });
-      const program = `
+    const tango = await open({ actorThreads: 1, logBytes: 2 ** 25 });
+    const program = `
       const { parentPort, workerData } = require('node:worker_threads');
       import(workerData.url).then(async ({ attach }) => {
         const { log } = await attach(workerData.handle);
@@ -169,78 +170,77 @@ if (ETCD_VERSION !== undefined) {
         }
       });
     `;
-      const url = new URL('../../tango.js', import.meta.url).href;
-      const worker = new Worker(program, { eval: true, workerData: { url, handle: tango.handle } });
-      await once(worker, 'message');
-      const ended = once(worker, 'message');
-      const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
-      const [{ told, code }] = await within(30_000, 'the exit of the thread', ended);
-      assert.is(code, 'ERR_CLOSED');
-      assert.is((await moved.log.read(told)).kind, 'data');
-      await Promise.all([moved.close(), worker.terminate()]);
-      await etcd.stop();
-    },
-  );
+    const url = new URL('../../tango.js', import.meta.url).href;
+    const worker = new Worker(program, { eval: true, workerData: { url, handle: tango.handle } });
+    await once(worker, 'message');
+    const ended = once(worker, 'message');
+    const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
+    const [{ told, code }] = await within(30_000, 'the exit of the thread', ended);
+    assert.is(code, 'ERR_CLOSED');
+    assert.is((await moved.log.read(told)).kind, 'data');
+    await Promise.all([moved.close(), worker.terminate()]);
+    await etcd.stop();
+  },
+);
 
-  inLongRun(moves)('a store can migrate to only one prefix', async () => {
+inLongRun(inEtcd)('a store can migrate to only one prefix', async () => {
+  const etcd = await EtcdCluster.start();
+  const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+  const directory = join(folder, 'store');
+  const at = (prefix: string) => ({ endpoints: etcd.endpoints, prefix });
+  await (await open({ ...SMALL, directory })).close();
+  await (await open({ ...SMALL, directory, etcd: at('a') })).close();
+  const mark = join(directory, 'moved-to-etcd.json');
+  const { isOver, ...move } = JSON.parse(readFileSync(mark, 'utf8'));
+  assert.is(isOver, true);
+  // Test a completed migration, and one whose process died before recording the completion.
+  for (const one of [{ ...move, isOver }, move]) {
+    writeFileSync(mark, JSON.stringify(one));
+    const code = await codeOf(() => open({ ...SMALL, directory, etcd: at('b') }));
+    assert.is(code, 'ERR_INVALID_ARGUMENT');
+  }
+  await (await open({ ...SMALL, directory, etcd: at('a') })).close();
+  await etcd.stop();
+  rmSync(folder, { recursive: true });
+});
+
+inLongRun(inEtcd)(
+  'a backup does not reuse the number of a process that was never seen alive',
+  async () => {
     const etcd = await EtcdCluster.start();
     const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-    const directory = join(folder, 'store');
-    const at = (prefix: string) => ({ endpoints: etcd.endpoints, prefix });
-    await (await open({ ...SMALL, directory })).close();
-    await (await open({ ...SMALL, directory, etcd: at('a') })).close();
-    const mark = join(directory, 'moved-to-etcd.json');
-    const { isOver, ...move } = JSON.parse(readFileSync(mark, 'utf8'));
-    assert.is(isOver, true);
-    // Test a completed migration, and one whose process died before recording the completion.
-    for (const one of [{ ...move, isOver }, move]) {
-      writeFileSync(mark, JSON.stringify(one));
-      const code = await codeOf(() => open({ ...SMALL, directory, etcd: at('b') }));
-      assert.is(code, 'ERR_INVALID_ARGUMENT');
-    }
-    await (await open({ ...SMALL, directory, etcd: at('a') })).close();
+    const options = { ...SMALL, etcd: { endpoints: etcd.endpoints, prefix: 'p' } };
+    const one = await open(options);
+    const other = await open(options);
+    const theirs = await writerOf(other);
+    await one.sync();
+    // Simulate that the other process joined and left while this process was disconnected.
+    const processes = new Int32Array(one.handle.buffers.processes!);
+    processes[HIGHEST] = processOf(theirs) - 1;
+    await one.backup(folder);
+    const copy = await open({ directory: folder });
+    assert.is.not(processOf(await writerOf(copy)), processOf(theirs));
+    await Promise.all([one.close(), other.close(), copy.close()]);
     await etcd.stop();
     rmSync(folder, { recursive: true });
-  });
+  },
+);
 
-  inLongRun(moves)(
-    'a backup does not reuse the number of a process that was never seen alive',
-    async () => {
-      const etcd = await EtcdCluster.start();
-      const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-      const options = { ...SMALL, etcd: { endpoints: etcd.endpoints, prefix: 'p' } };
-      const one = await open(options);
-      const other = await open(options);
-      const theirs = await writerOf(other);
-      await one.sync();
-      // Simulate that the other process joined and left while this process was disconnected.
-      const processes = new Int32Array(one.handle.buffers.processes!);
-      processes[HIGHEST] = processOf(theirs) - 1;
-      await one.backup(folder);
-      const copy = await open({ directory: folder });
-      assert.is.not(processOf(await writerOf(copy)), processOf(theirs));
-      await Promise.all([one.close(), other.close(), copy.close()]);
-      await etcd.stop();
-      rmSync(folder, { recursive: true });
-    },
-  );
-
-  inLongRun(moves)('a lock held in a backup is not attributed to a new process', async () => {
-    const etcd = await EtcdCluster.start();
-    const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-    const directory = join(folder, 'store');
-    const at = (prefix: string) => ({ endpoints: etcd.endpoints, prefix });
-    const lost = await open({ ...SMALL, etcd: at('lost') });
-    await (await lost.lock('held')).acquire();
-    await lost.backup(directory);
-    const next = await open({ ...SMALL, directory, etcd: at('next') });
-    // Start a session in this thread. The previous session with the same number has ended.
-    await within(10_000, 'any lock', (await next.lock('other')).acquire());
-    await within(10_000, 'the lock', (await next.lock('held')).acquire());
-    await Promise.all([lost.close(), next.close()]);
-    await etcd.stop();
-    rmSync(folder, { recursive: true });
-  });
-}
+inLongRun(inEtcd)('a lock held in a backup is not attributed to a new process', async () => {
+  const etcd = await EtcdCluster.start();
+  const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+  const directory = join(folder, 'store');
+  const at = (prefix: string) => ({ endpoints: etcd.endpoints, prefix });
+  const lost = await open({ ...SMALL, etcd: at('lost') });
+  await (await lost.lock('held')).acquire();
+  await lost.backup(directory);
+  const next = await open({ ...SMALL, directory, etcd: at('next') });
+  // Start a session in this thread. The previous session with the same number has ended.
+  await within(10_000, 'any lock', (await next.lock('other')).acquire());
+  await within(10_000, 'the lock', (await next.lock('held')).acquire());
+  await Promise.all([lost.close(), next.close()]);
+  await etcd.stop();
+  rmSync(folder, { recursive: true });
+});
 
 moves.run();

@@ -10,10 +10,9 @@ import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../tango.ts';
@@ -30,7 +29,7 @@ const TRANSACTIONS_BETWEEN_FAULTS = 30;
 const DEADLINE_MS = 60_000;
 const POLL_MS = 50;
 
-const processes = suite('processes that share a log in etcd');
+const processes = etcdSuite('processes that share a log in etcd');
 
 class Fixture {
   readonly random = new Random(SEED);
@@ -126,42 +125,38 @@ async function injectFault(fixture: Fixture, number: number): Promise<void> {
   }
 }
 
-if (ETCD_VERSION === undefined) {
-  processes('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});
-} else {
-  (FAULTS > 0 ? processes : processes.skip)(
-    `transactions are strictly serializable and none is lost: SEED=${SEED}`,
-    async () => {
-      const fixture = new Fixture(await EtcdCluster.start({ members: 3 }));
-      try {
-        for (let place = 0; place < PROCESSES; place++) await fixture.start(place);
-        for (let i = 0; i < FAULTS; i++) {
-          await fixture.work();
-          await injectFault(fixture, i);
-        }
+(FAULTS > 0 ? processes : processes.skip)(
+  `transactions are strictly serializable and none is lost: SEED=${SEED}`,
+  async () => {
+    const fixture = new Fixture(await EtcdCluster.start({ members: 3 }));
+    try {
+      for (let place = 0; place < PROCESSES; place++) await fixture.start(place);
+      for (let i = 0; i < FAULTS; i++) {
         await fixture.work();
-        await fixture.stop();
-        const tango = await open({ ...OPTIONS, etcd: fixture.options });
-        const lists = await tango.map<string, number[]>('lists');
-        const values = new Set([...lists].flatMap(([, list]) => list));
-        await tango.close();
-        const history = historyOf(fixture.notes());
-        const { verdict, explanation, happened } = checkStrictSerializability(history);
-        assert.is(verdict, 'ok', explanation);
-        assert.ok(happened > history.length / 2, 'most of them take place');
-        for (const { outcome, operations } of history) {
-          for (const one of operations) {
-            const isLost =
-              outcome === 'ok' && one.type === 'append' && !values.has(one.value as number);
-            assert.not(isLost, `acknowledged and lost: ${JSON.stringify(one)}`);
-          }
-        }
-      } finally {
-        fixture.end();
-        await fixture.etcd.stop();
+        await injectFault(fixture, i);
       }
-    },
-  );
-}
+      await fixture.work();
+      await fixture.stop();
+      const tango = await open({ ...OPTIONS, etcd: fixture.options });
+      const lists = await tango.map<string, number[]>('lists');
+      const values = new Set([...lists].flatMap(([, list]) => list));
+      await tango.close();
+      const history = historyOf(fixture.notes());
+      const { verdict, explanation, happened } = checkStrictSerializability(history);
+      assert.is(verdict, 'ok', explanation);
+      assert.ok(happened > history.length / 2, 'most of them take place');
+      for (const { outcome, operations } of history) {
+        for (const one of operations) {
+          const isLost =
+            outcome === 'ok' && one.type === 'append' && !values.has(one.value as number);
+          assert.not(isLost, `acknowledged and lost: ${JSON.stringify(one)}`);
+        }
+      }
+    } finally {
+      fixture.end();
+      await fixture.etcd.stop();
+    }
+  },
+);
 
 processes.run();

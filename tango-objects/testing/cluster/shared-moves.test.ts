@@ -4,11 +4,10 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { BreakingProxy } from '../../../runtime/cluster/testing/breaking-proxy.ts';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { FaultyProxy } from '../../../runtime/cluster/testing/faulty-proxy.ts';
 import type { DataEntry } from '../../../runtime/log/log-entry.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
@@ -24,7 +23,7 @@ const WAIT_MS = 60_000;
 const [FIRST_STEP, LAST_STEP] = ['/copy', '"format"'];
 const INCREMENT = "await (await tango.counter('n')).add(1);";
 
-const moves = suite('moves of a shared store');
+const moves = etcdSuite('moves of a shared store');
 const logs = new OpenedLogs(SMALL);
 const children: ChildProcess[] = [];
 const proxies: { close(): Promise<void> }[] = [];
@@ -35,30 +34,26 @@ let shared: OpenOptions;
 let etcd: { endpoints: readonly string[]; prefix: string };
 
 function test(name: string, body: () => Promise<void>): void {
-  if (ETCD_VERSION !== undefined) moves(name, () => within(WAIT_MS, name, body()));
+  moves(name, () => within(WAIT_MS, name, body()));
 }
 
-if (ETCD_VERSION === undefined) {
-  moves('skipped: etcd was not found in PATH or TANGOLOG_ETCD', () => {});
-} else {
-  moves.before(async () => {
-    cluster = await EtcdCluster.start();
-    folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-  });
-  moves.before.each(() => {
-    etcd = { endpoints: cluster.endpoints, prefix: `move${++cases}` };
-    shared = { ...SMALL, directory: join(folder, etcd.prefix), processes: true };
-  });
-  moves.after.each(async () => {
-    await Promise.all(children.splice(0).map(kill));
-    await logs.close();
-    for (const proxy of proxies.splice(0)) await proxy.close();
-  });
-  moves.after(async () => {
-    await cluster.stop();
-    rmSync(folder, { recursive: true });
-  });
-}
+moves.before(async () => {
+  cluster = await EtcdCluster.start();
+  folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+});
+moves.before.each(() => {
+  etcd = { endpoints: cluster.endpoints, prefix: `move${++cases}` };
+  shared = { ...SMALL, directory: join(folder, etcd.prefix), processes: true };
+});
+moves.after.each(async () => {
+  await Promise.all(children.splice(0).map(kill));
+  await logs.close();
+  for (const proxy of proxies.splice(0)) await proxy.close();
+});
+moves.after(async () => {
+  await cluster.stop();
+  rmSync(folder, { recursive: true });
+});
 
 /** Starts a process that opens a log as `tango`, runs `code`, prints a line, and stays alive. */
 function start(options: OpenOptions, code: string): ChildProcess {

@@ -8,7 +8,7 @@ import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd
 import type { FrozenState, Restoring } from '../../../runtime/objects/base/object-state.ts';
 import { BUILT_IN_TYPE_NAMES } from '../../../runtime/objects/base/object-version.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { BUILT_IN_TYPES } from '../../built-in-types.ts';
 import { TangoMap } from '../../map/tango-map.ts';
@@ -116,8 +116,9 @@ test('a rolling deploy between threads retains the new field', async () => {
 test('a rolling deploy in a shared store retains the new field', () =>
   rollingDeploy(() => logs.openWithThreads({ directory: folder, processes: true })));
 
-if (ETCD_VERSION !== undefined) {
-  inLongRun(test)('a rolling deploy over etcd retains the new field', async () => {
+onlyIf(ETCD_VERSION !== undefined, inLongRun(test))(
+  'a rolling deploy over etcd retains the new field',
+  async () => {
     const cluster = await EtcdCluster.start();
     try {
       const etcd = { endpoints: cluster.endpoints, prefix: 'versions' };
@@ -126,8 +127,8 @@ if (ETCD_VERSION !== undefined) {
       await logs.close();
       await cluster.stop();
     }
-  });
-}
+  },
+);
 
 test('new code waits for a checkpoint that old code has begun', async () => {
   let [isFrozen, isReleased] = [false, false];
