@@ -117,19 +117,6 @@ viewTable('returns the offer of a thread only for the matching mark', () => {
   assert.is(table.offerOf(1, 0), undefined);
 });
 
-viewTable(
-  'stores the highest position for which a checkpoint is requested, and posts a notice',
-  () => {
-    let notices = 0;
-    const table = new ViewTable(allocateViewTable(2), () => notices++);
-    assert.is(table.requestedCheckpoint(), 0);
-    table.requestCheckpoint(2 ** 40);
-    table.requestCheckpoint(7);
-    assert.is(table.requestedCheckpoint(), 2 ** 40);
-    assert.is(notices, 2);
-  },
-);
-
 function fail(): never {
   throw new Error('expected a pending wait');
 }

@@ -18,7 +18,6 @@ import { Outbox } from './changes/outbox.ts';
 import { PlainChanges } from './changes/plain-changes.ts';
 import { Timekeeper } from './changes/timekeeper.ts';
 import { Transactions } from './changes/transactions.ts';
-import { CheckpointRequests } from './checkpoints/checkpoint-requests.ts';
 import { Checkpointer } from './checkpoints/checkpointer.ts';
 import { Compaction } from './checkpoints/compaction.ts';
 import { DataQuota } from './checkpoints/data-quota.ts';
@@ -77,7 +76,6 @@ export class Views {
   readonly #plain: PlainChanges;
   readonly fastPath: FastPath;
   readonly checkpointer: Checkpointer;
-  readonly requests: CheckpointRequests;
   readonly largeViews: LargeViews;
   readonly compaction: Compaction;
   readonly #digests: ViewDigests;
@@ -95,7 +93,6 @@ export class Views {
     this.listener = this.#listener(link);
     this.playback = new Playback(client, this.listener);
     this.#references = new ReferenceReader(this.playback.loader);
-    this.requests = new CheckpointRequests(client, this.playback.loader, compactAt > 0);
     this.priority = new Priority(client, this.playback);
     this.hosted = new HostedObjects(this, types);
     this.#digests = new ViewDigests(link, this.playback, this.hosted.byId);
@@ -159,7 +156,7 @@ export class Views {
     return this.playback.position;
   };
 
-  /** Call periodically: other threads may be waiting for a checkpoint, or the data may have shrunk. */
+  /** Call periodically: entries may have expired, or the data may have shrunk. */
   maintain(): void {
     this.#time.maintain();
     // The first trim after a restart reads earlier checkpoints from the file. It must not delay the start.
@@ -232,14 +229,12 @@ export class Views {
       },
       onCheckpoint: (index) => {
         this.checkpointer.onCheckpoint(index);
-        this.requests.onCheckpoint(index.covered);
         this.compaction.onCheckpoint(index);
         this.#digests.onCheckpoint(index);
         this.largeViews.onCheckpoint(index);
         this.#driveCompaction();
       },
       mayJump: () => this.holds.isEmpty,
-      farBehind: (position) => this.#awaitCheckpoint(position),
     };
   }
 
@@ -247,14 +242,6 @@ export class Views {
     if (!this.compaction.isBusy) return;
     this.fastPath.invalidate();
     this.link.kick();
-  }
-
-  /**
-   * Requests a checkpoint and waits for it. Does nothing while an object is being opened, because other
-   * threads may then be slowed down for this thread, and waiting would prolong that.
-   */
-  *#awaitCheckpoint(position: Position): Procedure<void> {
-    if (!this.isOpening) yield* this.requests.wait(position);
   }
 
   readonly now = (): number => this.#time.now();

@@ -1,6 +1,6 @@
 /** The callbacks through which playback reports its progress. */
 
-import type { Position, Procedure } from '../records/log.ts';
+import type { Position } from '../records/log.ts';
 import type { Mark, RecordBatch } from '../records/record.ts';
 import type { CheckpointIndex } from './checkpoint-index.ts';
 
@@ -32,11 +32,6 @@ export interface PlaybackListener {
   onCheckpoint(index: CheckpointIndex): void;
   /** Returns false if playback must not skip to a checkpoint, because an earlier entry is still needed. */
   mayJump(): boolean;
-  /**
-   * Called before a long catch-up from `position`. Playback waits for the procedure to finish, which gives
-   * another thread time to write a checkpoint that playback can skip to.
-   */
-  farBehind(position: Position): Procedure<void>;
 }
 
 export const NO_LISTENER: PlaybackListener = {
@@ -44,5 +39,4 @@ export const NO_LISTENER: PlaybackListener = {
   onMark: () => {},
   onCheckpoint: () => {},
   mayJump: () => true,
-  *farBehind() {},
 };

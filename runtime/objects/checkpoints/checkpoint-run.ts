@@ -76,8 +76,8 @@ export class CheckpointRun {
   readonly #tools: CheckpointTools;
   /** The mark of the current attempt. Earlier marks are ignored. */
   #mark: OwnMark | undefined;
-  /** The bytes appended by relocation (relocation.ts). Undefined if this run does not relocate. */
-  #relocated: number | undefined;
+  /** The bytes appended by relocation (relocation.ts). */
+  #relocated = 0;
 
   constructor(context: CheckpointContext, tools: CheckpointTools) {
     this.#context = context;
@@ -85,10 +85,10 @@ export class CheckpointRun {
   }
 
   /** Writes the checkpoint, and returns the position that it covers (exclusive). Call it only once. */
-  *write(mayRelocate: boolean): Procedure<Position> {
+  *write(): Procedure<Position> {
     const { client, playback, lowestHold } = this.#context;
     const { encoder, appender } = this.#tools;
-    const { mark, covered, offered } = yield* this.#collect(mayRelocate);
+    const { mark, covered, offered } = yield* this.#collect();
     const limitBefore = playback.judge.limitAt(covered);
     // Read the holds again AFTER the mark. A transaction that starts later has its snapshot above the mark.
     const held = Math.max(limitBefore, Math.min(mark.held, covered, lowestHold()));
@@ -104,7 +104,7 @@ export class CheckpointRun {
       if (!encoder.states.has(object)) sections.push(section);
     }
     encoder.clear();
-    // Omit `relocated` if this run did not relocate, or if there was nothing to relocate.
+    // Omit `relocated` if there was nothing to relocate.
     const relocated =
       this.#relocated || lowestReferenceIn(sections) < covered ? this.#relocated : undefined;
     const index = { ...summary, ...(relocated !== undefined && { relocated }), sections };
@@ -126,9 +126,9 @@ export class CheckpointRun {
   }
 
   /** Collects the states of all objects at one mark. */
-  *#collect(mayRelocate: boolean): Procedure<Collected> {
+  *#collect(): Procedure<Collected> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const collected = yield* this.#tryCollect(attempt === 0 && mayRelocate);
+      const collected = yield* this.#tryCollect(attempt === 0);
       if (this.#isComplete(collected)) return collected;
     }
     const text = 'cannot write a checkpoint, because objects were created during every attempt';
@@ -205,8 +205,6 @@ export class CheckpointRun {
 
   /** Publishes the size of the data at the mark to the threads of this process, for data-quota.ts. */
   #publishSize(stateSizes: readonly number[], usageSnapshot: UsageSnapshot): void {
-    // Without relocation, the size of the values that stay in the log is unknown.
-    if (this.#relocated === undefined) return;
     const dataBytes = dataBytesOf(stateSizes, this.#relocated);
     this.#context.client.memory.usage.setMeasured(dataBytes, usageSnapshot);
   }

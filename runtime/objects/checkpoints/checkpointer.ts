@@ -53,8 +53,6 @@ export class Checkpointer {
   #isEncoding = false;
   /** Set when a checkpoint finds the encoder in use. This cancels a measurement. */
   #isEncoderWanted = false;
-  /** The highest position that any checkpoint played so far covers. */
-  #covered: Position = 0;
   /** The size of each state in the last checkpoint played, and their total. */
   #lastSizes = new Map<ObjectId, number>();
   #stateBytes = 0;
@@ -79,7 +77,6 @@ export class Checkpointer {
   /** Called when playback has played a checkpoint record. */
   onCheckpoint({ sections, covered }: CheckpointIndex): void {
     this.turns.onCheckpoint(covered);
-    this.#covered = Math.max(this.#covered, covered);
     this.#lastSizes = new Map(sections.map(({ object, bytes }) => [object, bytes]));
     this.#stateBytes = dataBytesOf(this.#lastSizes.values());
     this.#context.client.memory.views.setStateBytes(this.#stateBytes);
@@ -111,7 +108,7 @@ export class Checkpointer {
     for (let attempt = 1; ; attempt++) {
       yield* this.#acquire();
       try {
-        return yield* this.#withHeartbeat(this.#write(true));
+        return yield* this.#withHeartbeat(this.#write());
       } catch (error) {
         // ERR_TRIMMED means that another thread is writing a checkpoint instead, or has written one and
         // trimmed the log meanwhile.
@@ -131,28 +128,18 @@ export class Checkpointer {
   }
 
   /**
-   * Writes a checkpoint for a thread that has requested one, unless a checkpoint already covers everything
-   * below `position`. Does not relocate values, and does not wait for a checkpoint in progress.
-   */
-  *cover(position: Position): Procedure<void> {
-    // If this thread is far behind too, catching up costs it as much time as the other thread would save.
-    if (yield* this.#context.playback.isFarBehind()) return;
-    yield* this.tryWrite(() => this.#covered < position, { relocates: false });
-  }
-
-  /**
    * Catches up with the log, and writes a checkpoint if `isDue()` returns true then. Does nothing if another
    * thread is writing a checkpoint, unless `takesOver` is set and that thread is in this process: it then
    * gives up when it notices. Throws ERR_LOG_FULL or ERR_DISK_FULL.
    */
-  *tryWrite(isDue: () => boolean, { relocates = true, takesOver = false }): Procedure<void> {
+  *tryWrite(isDue: () => boolean, { takesOver = false }): Procedure<void> {
     const { client, playback } = this.#context;
     if (this.turns.isHeldByOtherProcess) yield* playback.playTo(client.tail());
     if (!this.#tryAcquire(takesOver)) return;
     try {
       // Another thread may have just written a checkpoint.
       yield* this.#withHeartbeat(playback.playTo(client.tail()));
-      if (isDue()) yield* this.#withHeartbeat(this.#write(relocates));
+      if (isDue()) yield* this.#withHeartbeat(this.#write());
     } catch (error) {
       if (!isTrimmedError(error)) throw error;
     } finally {
@@ -182,11 +169,11 @@ export class Checkpointer {
     }
   }
 
-  *#write(relocates: boolean): Procedure<Position> {
+  *#write(): Procedure<Position> {
     const { client } = this.#context;
     const beganMs = client.context.now();
     this.#run = new CheckpointRun(this.#context, this.#tools);
-    const covered = yield* this.#run.write(relocates);
+    const covered = yield* this.#run.write();
     client.counters.add(Counter.CHECKPOINTS);
     const ms = client.context.now() - beganMs;
     publish('checkpoint', () => ({ position: covered, bytes: this.#stateBytes, ms }));

@@ -32,7 +32,6 @@ import {
 } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { Backpressure, OVERSHOOT } from './backpressure.ts';
-import type { CheckpointRequests } from './checkpoint-requests.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import { HistoryTrimmer } from './history-trimmer.ts';
 import type { LargeViews } from './large-views.ts';
@@ -57,7 +56,6 @@ const WAIT_MS = 1;
 
 export interface CompactionContext extends CheckpointContext {
   readonly checkpointer: Checkpointer;
-  readonly requests: CheckpointRequests;
   readonly largeViews: LargeViews;
 }
 
@@ -165,7 +163,7 @@ export class Compaction {
    * thread's counters have reached `checksAgainAt`, and then advances that threshold.
    */
   isDue(): boolean {
-    const { client, requests, largeViews } = this.#context;
+    const { client, largeViews } = this.#context;
     const appendedBytes = client.counters.get(Counter.APPENDED_BYTES);
     const appends = client.counters.get(Counter.APPENDS);
     const checks =
@@ -178,9 +176,7 @@ export class Compaction {
         appends: appends + bytes / client.space.footprint(0, 1),
       };
     }
-    if (!this.isOn || this.#isRunning) return false;
-    if (requests.isDue) return true;
-    if (!checks) return false;
+    if (!checks || !this.isOn || this.#isRunning) return false;
     return (
       this.isOverdue() ||
       (this.#isStateStartDue && !this.#otherWriters.areActive) ||
@@ -211,14 +207,12 @@ export class Compaction {
       this.checksAgainAt = { bytes: 0, appends: 0 };
   }
 
-  /** Trims and writes a checkpoint if they are due or requested. `isForced` makes a checkpoint due. */
+  /** Trims and writes a checkpoint if they are due. `isForced` makes a checkpoint due. */
   *run(isForced = false): Procedure<void> {
     if (this.#isRunning) return;
-    const { checkpointer, client, requests } = this.#context;
+    const { client } = this.#context;
     this.#isRunning = true;
     try {
-      // Take the request FIRST, so that a request that cannot be met is not retried at every change.
-      const requested = requests.take();
       const written = client.counters.get(Counter.CHECKPOINTS);
       if (this.#isStateStartDue && !this.#otherWriters.areActive) {
         this.#isStateStartDue = false;
@@ -227,7 +221,6 @@ export class Compaction {
       if (this.#isTrimDue()) yield* this.#trim();
       if (this.#tables.isPlayDue()) yield* this.#tables.play();
       if (isForced || this.#isCheckpointDue()) yield* this.#tryCheckpoint(isForced);
-      else if (requested !== undefined) yield* checkpointer.cover(requested);
       if (client.counters.get(Counter.CHECKPOINTS) !== written) yield* this.#afterCheckpoint();
     } finally {
       this.#isRunning = false;

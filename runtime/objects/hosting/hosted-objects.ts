@@ -25,7 +25,6 @@ import {
 import { BUILT_IN_TYPE_NAMES, versionOfClass, versionUpdate } from '../base/object-version.ts';
 import type { Player } from '../base/player.ts';
 import type { Transactions } from '../changes/transactions.ts';
-import type { CheckpointRequests } from '../checkpoints/checkpoint-requests.ts';
 import type { Checkpointer } from '../checkpoints/checkpointer.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
 import type { DataQuota } from '../checkpoints/data-quota.ts';
@@ -58,7 +57,6 @@ export type Opener = 'application' | 'step' | 'library';
 /** The dependencies of HostedObjects. */
 export interface HostingContext extends ThreadContext {
   readonly directory: Directory;
-  readonly requests: CheckpointRequests;
   readonly sessions: Sessions;
   readonly checkpointer: Pick<Checkpointer, 'waitUntilIdle'>;
   readonly compaction: Pick<Compaction, 'onViewOpened'>;
@@ -283,7 +281,7 @@ export class HostedObjects {
     entry: ObjectEntry,
     since: Position,
   ): Promise<NewObject<O> & { count: number }> {
-    const { client, playback, run, sync, bind } = this.#context;
+    const { client, playback, priority, run, sync, bind } = this.#context;
     for (let hasSettled = false; ; ) {
       const past = new Playback(client);
       const { position } = playback;
@@ -292,7 +290,7 @@ export class HostedObjects {
       let restoredCount = 0;
       try {
         await run(past.begin(position, since));
-        await run(this.#requestCheckpoint(past));
+        if (past.isFarFrom(position)) priority.requestCatchUp();
         restoredCount = player.count?.() ?? 0;
         // Also wait while the thread's playback is running, because it reads only the streams that it had
         // when it started, and would skip the entries of the new object.
@@ -347,16 +345,6 @@ export class HostedObjects {
     // A checkpoint that began BEFORE the version update may still store a state of the older version. All
     // views of the new version must start from that state, or they could differ.
     yield* checkpointer.waitUntilIdle();
-  }
-
-  /** If the replay would be long, requests a checkpoint from another thread and starts `past` there. */
-  *#requestCheckpoint(past: Playback): Procedure<void> {
-    const { client, playback, priority, requests } = this.#context;
-    if (!(yield* past.isFarBehind())) return;
-    yield* requests.wait(past.position);
-    priority.requestCatchUp();
-    yield* playback.playTo(client.tail());
-    yield* past.begin(playback.position, past.position);
   }
 
   /** Plays until the views are near the tail, or PASSES_MAX times, so that the first read is fast. */

@@ -41,7 +41,6 @@ import { Judge } from './judge.ts';
 import { type Aborted, EMPTY_ENTRY, NONE_ABORTED, retainedBytes } from './recent-entries.ts';
 import { readStates } from './state-restorer.ts';
 import {
-  hasManyEntries,
   isLongPlayback,
   isRestoreWorthwhile,
   ObjectStreams,
@@ -154,15 +153,9 @@ export class Playback {
     }
   }
 
-  /** Plays to the tail. If many entries remain, first waits briefly for another thread's checkpoint. */
+  /** Plays to the tail. */
   *catchUp(): Procedure<void> {
-    if (yield* this.isFarBehind()) yield* this.#listener.farBehind(this.position);
     yield* this.playTo(this.#client.tail());
-  }
-
-  /** Returns whether many entries remain to be played. */
-  isFarBehind(): Procedure<boolean> {
-    return hasManyEntries(this.#client, this.#streams, this.position);
   }
 
   /** Plays towards `end` for at most one time slice, without waiting. Returns true if it reaches `end`. */
@@ -220,7 +213,7 @@ export class Playback {
     yield* this.#jump(coveredMax);
   }
 
-  /** Whether playing up to `end` would take long. Its threshold is lower than isFarBehind()'s and FAR. */
+  /** Whether playing up to `end` would take long. Its threshold is lower than FAR. */
   isFarFrom(end: Position): boolean {
     return isLongPlayback(this.#client, this.#streams, { from: this.position, limit: end });
   }

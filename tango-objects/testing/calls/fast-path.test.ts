@@ -51,14 +51,10 @@ const CAUSES: Readonly<Record<string, (tango: Tango) => Promise<unknown>>> = {
   'a thread that never finishes catching up': async (tango) => {
     viewsOf(await logs.attach(tango)).priority.requestCatchUp();
   },
-  'a request for a checkpoint': async (tango) => {
-    viewsOf(tango).client.memory.views.requestCheckpoint(tango.log.tailSync());
-  },
   'a checkpoint whose writer has left': async (tango) => {
     const other = await logs.attach(tango);
     const { memory, incarnation } = viewsOf(other).client;
     memory.views.tryLock(AdvisoryLock.CHECKPOINT, incarnation, () => true);
-    memory.views.requestCheckpoint(tango.log.tailSync());
     await other.close();
   },
   'a lost session': async (tango) => {

@@ -12,9 +12,7 @@ import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
 import { OpenState } from '../../../runtime/log/open-state.ts';
 import { clientOn } from '../../../runtime/log/thread-client.ts';
 import { FastPath, type FastPathContext } from '../../../runtime/objects/changes/fast-path.ts';
-import { CheckpointRequests } from '../../../runtime/objects/checkpoints/checkpoint-requests.ts';
 import { ANY_STREAM, Priority } from '../../../runtime/objects/playback/priority.ts';
-import { EntryLoader } from '../../../runtime/objects/records/entry-loader.ts';
 import { OwnSession } from '../../../runtime/objects/sessions/own-session.ts';
 import { smallLog } from '../../../runtime/simulation/small-log.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
@@ -71,7 +69,6 @@ const CONDITIONS: Readonly<Record<string, SetCondition>> = {
     return hasHeartbeat(beats) && views.endSession(WRITER, beats);
   },
   'another thread goes first': ({ views }) => views.takePriority(OTHER, ANY_STREAM, () => true),
-  'a checkpoint is asked for': ({ views }) => views.requestCheckpoint(1),
   // Use a single step, because each of the writer's lock attempts would otherwise add interleavings.
   'the log has moved': ({ sequencer }) =>
     sequencer.tryLock(MOVED) && sequencer.isLockedPermanently(),
@@ -99,7 +96,6 @@ function fastPathOn(buffers: LogBuffers): FastPath {
   const session = new OwnSession(memory.views, WRITER, client.incarnation);
   session.hold(session.take());
   const playback = { position: 0, tryPlayTo: () => true };
-  const requests = new CheckpointRequests(client, new EntryLoader(client), true);
   const compaction = { isBusy: false, checksAgainAt: { bytes: Infinity, appends: Infinity } };
   return new FastPath({
     client,
@@ -111,7 +107,7 @@ function fastPathOn(buffers: LogBuffers): FastPath {
     openState: new OpenState(memory.threads),
     directory: { drops: 0 },
     priority: new Priority(client, playback),
-    compactSoon: () => (compaction.isBusy ||= requests.isDue),
+    compactSoon: () => {},
   } as unknown as FastPathContext);
 }
 

@@ -4,7 +4,6 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LogMemory } from '../../../actors/log-memory.ts';
 import { IdlePlayback } from '../../../runtime/objects/playback/idle-playback.ts';
 import { EntryReader } from '../../../shared-memory/entry-reader.ts';
 import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
@@ -20,7 +19,6 @@ const ENTRIES = 500;
 const MANY = 20_000;
 /** The maximum number of entries that a newly attached thread may have to play. */
 const PLAYED_MAX = 8192;
-const ROUNDS_MAX = 20;
 
 const following = withCaseFilter(suite('following'));
 const logs = new OpenedLogs({ logBytes: 16 * MIB, link: 'direct' });
@@ -176,17 +174,6 @@ following(
   },
 );
 
-following('a closed client does not write a requested checkpoint', async () => {
-  const [one, other] = await openTwo();
-  const map = await other.map('m');
-  await other.close();
-  new LogMemory(one.handle.buffers).views.requestCheckpoint(2 ** 40);
-  const taken = await checkpointsOf(async () => {
-    assert.is(await codeOf(() => map.setSync('x', 1)), 'ERR_CLOSED');
-  });
-  assert.is(taken, 0);
-});
-
 inLongRun(following)(
   'after many writes to an on-disk log, other threads have little to play',
   async () => {
@@ -205,32 +192,6 @@ inLongRun(following)(
     assert.is((await third.map('m')).get('x'), MANY - 1);
   },
 );
-
-following('threads that attach while another thread writes share a checkpoint', async () => {
-  const one = await logs.open({ logBytes: 64 * MIB });
-  const map = await one.map('m');
-  let written = 0;
-  // Write each key once, so that a later write cannot mask a lost change.
-  const write = (): Promise<unknown> => map.set(written, written++);
-  let isShared = false;
-  // Retry, because on a busy machine the reply may arrive after the threads have stopped waiting.
-  for (let round = 1; !isShared; round++) {
-    for (let i = 0; i < MANY; i++) map.setSync('x', i);
-    const others = await Promise.all([1, 2, 3, 4].map(() => logs.attach(one)));
-    let taken = 0;
-    const seen = await countLookups(async () => {
-      taken = await checkpointsOf(async () => {
-        let opened = 0;
-        for (const other of others) other.map('m').then(() => opened++);
-        while (opened < others.length) await write();
-      });
-    });
-    for (const other of others) assert.equal([...(await other.map('m'))], [...map]);
-    isShared = taken > 0 && taken < others.length && seen < PLAYED_MAX;
-    assert.ok(isShared || round < ROUNDS_MAX, `checkpoints ${taken}, entries inspected ${seen}`);
-    await Promise.all(others.map((other) => other.close()));
-  }
-});
 
 following('a thread that is never idle still publishes its statistics', async () => {
   const [one, other] = await openTwo();

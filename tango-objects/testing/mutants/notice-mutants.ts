@@ -60,7 +60,6 @@ export const NOTICE_MUTANTS: readonly Mutant[] = [
   checksEarly('an object is dropped', FAST_PATH, 'client.memory.views.drops()'),
   checksEarly('the session has ended', FAST_PATH, 'session.isOver(session.term)'),
   checksEarly('another thread goes first', FAST_PATH, 'priority.mustYield'),
-  checksEarly('a checkpoint is asked for', FAST_PATH, 'this.#context.compactSoon()'),
   notifiesEarly(
     'the disk rejects writes',
     'shared-memory/sequencer-memory',
@@ -75,7 +74,6 @@ export const NOTICE_MUTANTS: readonly Mutant[] = [
   notifiesEarly('an object is dropped', VIEWS, 'raiseWord(this.#words, DROPS'),
   notifiesEarly('the session has ended', VIEWS, 'const before = Atomics.compareExchange('),
   notifiesEarly('another thread goes first', VIEWS, 'const isTaken = '),
-  notifiesEarly('a checkpoint is asked for', VIEWS, 'raiseLong(this.#longs, ASKED'),
   {
     what: "a lane checks the notices only before it acquires the sequencer's lock",
     file: 'shared-memory/lane',

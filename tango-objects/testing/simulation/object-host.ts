@@ -145,7 +145,6 @@ export class ObjectHost {
       onMark: () => {},
       onCheckpoint: () => {},
       mayJump: () => true,
-      *farBehind() {},
     });
     const views = OBJECTS.map((object) => new ListView(object, this.#watcher('history restored')));
     for (const view of views) past.host(view.object, view);

@@ -237,7 +237,10 @@ export class SimulatedObjectClients {
         // Another thread may take over the right to checkpoint, and then trim.
         return random.chance(0.5)
           ? run(host.parts.compaction.checkpoint())
-          : run(host.parts.checkpointer.cover(tail), true);
+          : run(
+              host.parts.checkpointer.tryWrite(() => true, {}),
+              true,
+            );
       case 'forget':
         return run(host.parts.compaction.history.forget(random.below(tail + 2)));
       case 'compact':
