@@ -39,7 +39,7 @@ function relay(createSimulation: CreateSimulation): void {
 }
 
 function run(options: Partial<SeedOptions>) {
-  return runSeeds({ name: 'relay', count: 100, run: () => undefined, ...options });
+  return runSeeds({ name: 'relay', from: 1, count: 100, run: () => undefined, ...options });
 }
 
 function failure(action: () => void): string {
@@ -64,6 +64,16 @@ seeds('runs every seed of the range once', () => {
   );
   assert.equal(ran, [5, 6, 7, 8]);
   assert.is(report.seeds, 4);
+});
+
+seeds('seeks a mark that the range has missed in the seeds from 1', () => {
+  const ran: number[] = [];
+  const marksOf = (seed: number) => {
+    ran.push(seed);
+    return { rare: seed === 2 ? 1 : 0 };
+  };
+  withSeed(undefined, () => run({ from: 50, count: 3, run: marksOf })).expectMarks(['rare']);
+  assert.equal(ran, [50, 51, 52, 1, 2]);
 });
 
 seeds('collects the marks and the faults of every world', () => {
@@ -102,7 +112,7 @@ seeds('a failure names the seed, the command and the last steps', () => {
   assert.match(message, 'relay: seed 17 fails: not linearizable');
   assert.match(
     message,
-    /repeat: SEED=17 node \S*actors\/testing\/simulation\/simulate-seeds\.test\.[jt]s$/,
+    /repeat: SEED=17 node \S*actors\/simulation\/simulate-seeds\.test\.[jt]s$/,
   );
   assert.match(message, /\d ms {2}sent +caller#2 -> echo#1 {2}SEQUENCER_NEXT operation=/);
   assert.match(message, /\d ms {2}delivered +echo#1 -> caller#2 {2}SEQUENCER_GRANTED operation=/);

@@ -56,30 +56,45 @@ export interface SeedOutcome {
 const SINGLE_SEED_TRACE_LINES = 400;
 
 export class SeedReport {
-  readonly name: string;
-  /** The number of seeds that were run. */
+  /** The number of seeds in the range. */
   seeds = 0;
   /** True if SEED selected a single seed. */
   readonly single: boolean;
   readonly marks = new Map<string, number>();
+  readonly #options: SeedRun;
 
-  constructor(name: string, single: boolean) {
-    this.name = name;
+  constructor(options: SeedRun, single: boolean) {
+    this.#options = single ? { traceLines: SINGLE_SEED_TRACE_LINES, ...options } : options;
     this.single = single;
   }
 
-  add(marks: Marks): void {
+  /** Runs a seed and counts its marks. */
+  run(seed: number): void {
+    const { marks, worlds } = runSeed(seed, this.#options);
+    if (marks !== undefined) this.#add(marks);
+    for (const world of worlds) {
+      this.#add(world.marks);
+      this.#add(faultsOf(world));
+    }
+  }
+
+  #add(marks: Marks): void {
     const entries = marks instanceof Map ? marks.entries() : Object.entries(marks);
     for (const [mark, hits] of entries) this.marks.set(mark, (this.marks.get(mark) ?? 0) + hits);
   }
 
-  /** Throws if one of the marks was never hit. The check is skipped if SEED selected a single seed. */
+  /**
+   * Throws if one of the marks was never hit. A range may miss a rare mark by chance, so the mark is then
+   * sought in as many seeds from 1. The check is skipped if SEED selected a single seed.
+   */
   expectMarks(names: readonly string[]): void {
     if (this.single) return;
-    const missing = names.filter((mark) => !this.marks.get(mark));
+    const isMissing = (mark: string): boolean => !this.marks.get(mark);
+    for (let seed = 1; seed <= this.seeds && names.some(isMissing); seed++) this.run(seed);
+    const missing = names.filter(isMissing);
     if (missing.length === 0) return;
     const list = missing.map((mark) => `'${mark}'`).join(', ');
-    throw new Error(`${this.name}: never happened in ${this.seeds} seeds: ${list}`);
+    throw new Error(`${this.#options.name}: never happened in ${this.seeds} seeds: ${list}`);
   }
 }
 
@@ -88,18 +103,12 @@ export class SeedReport {
  */
 export function runSeeds(options: SeedOptions): SeedReport {
   const chosen = process.env.SEED;
-  const report = new SeedReport(options.name, chosen !== undefined);
+  const report = new SeedReport(options, chosen !== undefined);
   const from = Number(chosen ?? options.from ?? process.env.FIRST_SEED ?? 1);
   const end = chosen === undefined ? from + options.count : from + 1;
-  const runOptions = report.single ? { traceLines: SINGLE_SEED_TRACE_LINES, ...options } : options;
   for (let seed = from; seed < end; seed++) {
-    const { marks, worlds } = runSeed(seed, runOptions);
+    report.run(seed);
     report.seeds += 1;
-    if (marks !== undefined) report.add(marks);
-    for (const world of worlds) {
-      report.add(world.marks);
-      report.add(faultsOf(world));
-    }
   }
   return report;
 }

@@ -17,13 +17,12 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
-import { amount, onlyIf } from '../../shared-memory/testing/amounts.ts';
+import { amount, onlyIf, SEED } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { lockedError, thisThread } from './directory-holder.ts';
 import { type DirectoryLock, holderOf, lockDirectory } from './directory-lock.ts';
 import type { LockCommand } from './testing/lock-worker.ts';
 
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const TAKES = amount('LOCK_TAKES', { short: 2, long: 200 });
 const RACERS = 3;
 const DEADLINE_MS = 10_000;

@@ -111,6 +111,7 @@ for (const [kind, Roster, define] of [
 withAttributes('attributes: forgets exited processes, and all processes after a reset', () => {
   const descriptor = openFile();
   const { buffer } = Float64Array.of(2 ** 30, 0);
+  addon().setAttrSync(descriptor, 'user.other', buffer, 0, 1);
   addon().setAttrSync(descriptor, 'user.tangolog.9', buffer, 0, buffer.byteLength);
   const roster = new AttributeRoster(descriptor);
   const names = () =>

@@ -6,6 +6,9 @@
  */
 export const IS_LONG = process.env.LONG === '1';
 
+/** The seed of a randomized test. The test runner derives FIRST_SEED from the commit. */
+export const SEED = Number(process.env.SEED ?? process.env.FIRST_SEED ?? 1);
+
 /** A uvu suite, or a function that defines a test in one. */
 interface Define {
   (name: string, body: never): void;

@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
-import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { appendText, type Opened, opened } from './cluster-contract.ts';
 import { EtcdAdmin } from './etcd-admin.ts';
@@ -14,7 +14,6 @@ import { Recorder } from './recorder.ts';
 
 const ROUNDS = amount('ETCD_FAULTS', { short: 1, long: 5 });
 const CHAOS = amount('ETCD_CHAOS', { short: 2, long: 30 });
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const WAIT_MS = 60_000 + 10_000 * Math.max(ROUNDS, CHAOS);
 /**
  * A session timeout that outlasts every fault here. A former leader that was paused can expire shorter

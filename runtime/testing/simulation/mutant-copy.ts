@@ -121,7 +121,9 @@ function edited(name: string, original: string, edits: Mutation['edits']): strin
 async function runTest(folder: string, [test, words, own]: CatchingTest, enough?: RegExp) {
   const CASE = typeof words === 'string' ? words : undefined;
   // LONG enables all cases. TMPDIR ensures that a killed test's files are deleted with the copy.
-  const env = { ...process.env, LONG: '1', SEED: undefined, CASE, TMPDIR: folder, ...own };
+  // The seeds are fixed, because not every seed catches a mutant.
+  const seeds = { SEED: undefined, FIRST_SEED: undefined };
+  const env = { ...process.env, LONG: '1', ...seeds, CASE, TMPDIR: folder, ...own };
   const child = spawn(process.execPath, [join(folder, `${test}.test${EXTENSION}`)], { env });
   const patience = new LoadAwareDeadline(TIMEOUT_MS, () => child.kill('SIGKILL'));
   let output = '';

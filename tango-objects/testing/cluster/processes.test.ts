@@ -13,7 +13,7 @@ import { extname, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../tango.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
@@ -21,7 +21,6 @@ import { historyOf, type Note } from './list-transactions.ts';
 import { OPTIONS, type ProcessConfig } from './process-worker.ts';
 
 const FAULTS = amount('CLUSTER_FAULTS', { short: 0, long: 8 });
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const ENTRY = new URL(`./process-worker${extname(import.meta.url)}`, import.meta.url);
 const PROCESSES = 2;
 /** The total number of acknowledged transactions between two faults. */
