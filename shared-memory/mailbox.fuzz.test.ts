@@ -8,9 +8,9 @@ import {
   NO_RECORD,
   PUBLISHED_OFFSET,
 } from './mailbox.ts';
+import { SEED } from './testing/amounts.ts';
 import { WORD_BYTES } from './words.ts';
 
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const CASES = 200;
 const STEPS = 500;
 

@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { suite } from 'uvu';
-import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { inLongRun, SEED } from '../../shared-memory/testing/amounts.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { CONTRACTS } from '../../tango-objects/testing/contract/contracts.ts';
 import {
@@ -14,7 +14,6 @@ import { LOCATIONS, LogLocations } from '../../tango-objects/testing/contract/pl
 import { runStep, stepsOf } from '../../tango-objects/testing/contract/steps.ts';
 import { importStore } from './import-store.ts';
 
-const SEED = Number(process.env.SEED ?? 1);
 const OBJECTS_A_CONTRACT = 2;
 
 const imports = suite('imported contracts');

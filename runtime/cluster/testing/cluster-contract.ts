@@ -3,7 +3,7 @@ import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { ClusterLog } from '../cluster-log.ts';
 import { Recorder } from './recorder.ts';
@@ -20,7 +20,6 @@ export interface Opened {
 }
 
 const WAIT_MS = 20_000;
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const ROUNDS = amount('CLUSTER_ROUNDS', { short: 40, long: 200 });
 
 /**

@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { appendText, type Opened, opened, testContract } from './cluster-contract.ts';
 import { Load } from './load.ts';
@@ -9,7 +9,6 @@ import { MemoryCluster } from './memory-cluster.ts';
 import type { MemoryLog } from './memory-log.ts';
 import { Recorder } from './recorder.ts';
 
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const ROUNDS = amount('CLUSTER_ROUNDS', { short: 100, long: 1000 });
 const memoryCluster = suite(`cluster in memory (SEED=${SEED})`);
 

@@ -16,7 +16,7 @@ import { concatPieces } from './object-state.ts';
 const table = suite('checkpoint-table');
 const SPAN = 400;
 // The default of 100 runs occasionally misses a mutant.
-if (IS_LONG) fc.configureGlobal({ numRuns: 1500 });
+if (IS_LONG) fc.configureGlobal({ ...fc.readConfigureGlobal(), numRuns: 1500 });
 
 interface Written {
   readonly mark: number;

@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
 import type { Anomaly } from './anomaly.ts';
 import { checkLinearizability } from './linearizability.ts';
 import type { ListOperation, ListValue, Transaction } from './list-transaction.ts';
@@ -24,7 +24,6 @@ import { checkStrictSerializability } from './strict-serializability.ts';
 
 const fuzz = suite('checkers');
 
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const RUNS = { numRuns: IS_LONG ? 3000 : 300, seed: SEED };
 
 interface Span {

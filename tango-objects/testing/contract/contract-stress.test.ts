@@ -7,7 +7,7 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { killStress } from '../stress/kill-stress.ts';
 import type { ClientRecord } from '../stress/object-history.ts';
 import { findCallViolations, type PlannedContractCall } from './contract-client.ts';
@@ -16,7 +16,6 @@ import { LOCATIONS, LogLocations } from './places.ts';
 
 /** The number of rounds for each storage location. */
 const ROUNDS = amount('ROUNDS', { short: 0, long: 1 });
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const REPRO_COMMAND = `SEED=${SEED} ROUNDS=${ROUNDS} node ${process.argv[1]}`;
 /** Keeps each round's history short enough for the linearizability search. */
 const CALLS_PER_ROUND = 80 * CONTRACTS.length;

@@ -1,7 +1,6 @@
 /** Builds the contract suite for one object. Usage: `contractSuite(bankContract).run()`. */
-import { randomInt } from 'node:crypto';
 import { suite, type Test } from 'uvu';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { CONTRACT_CASES } from './contract-cases.ts';
@@ -10,7 +9,6 @@ import type { ObjectContract } from './object-contract.ts';
 
 /** The number of random sequences for each randomized case. */
 const RUNS = amount('RUNS', { short: 2, long: 8 });
-const SEED = Number(process.env.SEED ?? randomInt(1_000_000));
 const CASE_MS_MAX = 60_000 + 1000 * RUNS;
 
 export function contractSuite(contract: ObjectContract): Test {

@@ -1,8 +1,7 @@
 /** Randomly overlapping transactions must behave as if each had run alone at its commit point. */
-import { randomInt } from 'node:crypto';
 import fc from 'fast-check';
 import { suite } from 'uvu';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
@@ -19,7 +18,6 @@ import {
 
 /** The number of sequences for each contract. */
 const RUNS = amount('RUNS', { short: 5, long: 40 });
-const SEED = Number(process.env.SEED ?? randomInt(1_000_000));
 const CLIENTS = 3;
 
 /** One action of a client. The next client performs `meanwhile` just before the call with index `at`. */

@@ -9,7 +9,7 @@ import { Worker } from 'node:worker_threads';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { JobChange } from '../../jobs/job-change.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
@@ -25,7 +25,6 @@ import { Caller, expectSame, ModelCaller } from './object-contract.ts';
 import { LOCATIONS, LogLocations } from './places.ts';
 import { runStep, stepsOf } from './steps.ts';
 
-const SEED = Number(process.env.SEED ?? 1);
 const RUNS = Number(process.env.RUNS ?? 1);
 /**
  * Every change waits for the disk here, so only a subset runs by default. With `RUNS=` set, all objects run

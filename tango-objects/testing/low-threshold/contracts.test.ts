@@ -5,7 +5,7 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { amount, IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { amount, IS_LONG, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { sleep, within } from '../../../shared-memory/testing/within.ts';
 import { CONTRACT_CASES } from '../contract/contract-cases.ts';
 import { findCallViolations } from '../contract/contract-client.ts';
@@ -17,7 +17,6 @@ import { killStress } from '../stress/kill-stress.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { expectTableEvents, rebased, setTableThreshold } from './observed-tables.ts';
 
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const RUNS = amount('RUNS', { short: 1, long: 2 });
 const CASE_MS_MAX = 120_000;
 const CHECKPOINT_PAUSE_MS = 50;

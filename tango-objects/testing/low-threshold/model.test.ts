@@ -10,7 +10,7 @@ import { setImmediate as nextTick } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import { Random } from '../../../actors/simulation/random.ts';
-import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { amount, IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
@@ -30,7 +30,6 @@ import {
 } from './collections.ts';
 import { expectTableEvents, rebased, setTableThreshold } from './observed-tables.ts';
 
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const ROUNDS = amount('ROUNDS', { short: 2, long: 10 });
 const STEPS_PER_ROUND = 30;
 /** The size of a few entries. */

@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
-import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { MapChange } from '../../base/change-types.ts';
 import { attach, type Tango } from '../../tango.ts';
@@ -15,7 +15,6 @@ import { withCaseFilter } from '../support/case-filter.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
-const SEED = Number(process.env.SEED ?? 1);
 const KILLS = amount('KILLS', { short: 0, long: 2 });
 const WORKER = new URL(`./expiry-worker${extname(import.meta.url)}`, import.meta.url);
 const PLACES = ['in memory', 'on disk', ...(ETCD_VERSION === undefined ? [] : ['over etcd'])];

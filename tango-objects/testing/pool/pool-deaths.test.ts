@@ -11,7 +11,13 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { amount, IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
+import {
+  amount,
+  IS_LONG,
+  inLongRun,
+  SEED,
+  someOf,
+} from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { PoolOptions } from '../../pool/pool-options.ts';
 import type { TangoPool } from '../../pool/tango-pool.ts';
@@ -19,7 +25,6 @@ import type { Tango } from '../../tango.ts';
 import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const ABORTS = amount('ABORTS', { short: 4, long: 50 });
-const SEED = Number(process.env.SEED ?? Math.floor(Math.random() * 1e6));
 const DEADLINE_MS = 60_000;
 const MIB = 1024 * 1024;
 const EXTENSION = extname(fileURLToPath(import.meta.url));

@@ -13,14 +13,13 @@ import type { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
-import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { amount, IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { ProcessConfig } from './bank-process-worker.ts';
 import type { RecoveredState, Report } from './report.ts';
 import { ReportChecker } from './report-checker.ts';
 
 const KILLS = amount('KILLS', { short: 1, long: 20 });
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 /** The number of kills in one directory. */
 const KILLS_IN_A_ROW = 25;
 const DEADLINE_MS = 30_000;

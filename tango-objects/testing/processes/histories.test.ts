@@ -8,7 +8,7 @@ import type { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
-import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
 import { checkLinearizability } from '../checkers/linearizability.ts';
@@ -23,7 +23,6 @@ import { Peer } from './peer.ts';
 import { SharedDirectory } from './shared-directory.ts';
 
 const KILLS = amount('KILLS', { short: 0, long: 6 });
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const REPRO_COMMAND = `LONG=1 SEED=${SEED} KILLS=${KILLS} node ${process.argv[1]}`;
 const PROCESSES = 3;
 const THREADS = 2;

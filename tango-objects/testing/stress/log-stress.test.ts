@@ -9,7 +9,7 @@ import { Random } from '../../../actors/simulation/random.ts';
 import type { LogEntry } from '../../../runtime/log/log-entry.ts';
 import { checkPlayback, scannedPositions } from '../../../runtime/simulation/log-scan.ts';
 import { Payloads } from '../../../runtime/simulation/payloads.ts';
-import { amount, IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { amount, IS_LONG, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { planKill, VICTIM_KINDS } from './kill-plan.ts';
 import { type KillStressOptions, killStress } from './kill-stress.ts';
@@ -17,7 +17,6 @@ import { auditBatch, checkBatch, checkCursors, operationsOf, valueIn } from './l
 import type { ClientRecord } from './object-history.ts';
 
 const CYCLES = amount('CYCLES_KILL', { short: 4, long: 40 });
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const BATCH = { kills: Math.min(20, CYCLES), operations: 40 };
 const AUDIT_MS_MAX = 30_000;
 

@@ -7,7 +7,7 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { amount, IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { amount, IS_LONG, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import type { RegisterInput } from '../checkers/models.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
 import { allocateJournal, JOURNAL_FULL, JournalReader, JournalWriter } from './journal.ts';
@@ -21,7 +21,6 @@ import {
 } from './object-history.ts';
 
 const TRANSACTIONS = amount('TRANSACTIONS', { short: 0, long: 12_000 });
-const SEED = Number(process.env.SEED ?? Date.now() % 1_000_000);
 const REPRO_COMMAND = `SEED=${SEED} TRANSACTIONS=${TRANSACTIONS} node ${process.argv[1]}`;
 const HAS_MANY = TRANSACTIONS > 20_000;
 const MIB = 2 ** 20;

@@ -1,6 +1,6 @@
 /** Helpers for property tests of on-disk stores with arbitrary values. */
 import fc from 'fast-check';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { open, type Tango } from '../../tango.ts';
 
 export const anyValue = fc.anything({
@@ -38,13 +38,12 @@ export async function checkRandom<T>(
   runs: { readonly short: number; readonly long: number },
   property: (value: T) => void | Promise<void>,
 ): Promise<void> {
-  const seed = Number(process.env.SEED ?? fc.sample(fc.noBias(fc.nat()), 1)[0]);
   try {
     const numRuns = amount('RUNS', runs);
     await fc.assert(
       fc.asyncProperty(values, async (value) => property(value)),
       {
-        seed,
+        seed: SEED,
         numRuns,
         // Shrink counterexamples only if a single run is cheap.
         endOnFailure: runs.short < 100,
@@ -52,7 +51,7 @@ export async function checkRandom<T>(
     );
   } catch (error) {
     const file = `dist/${test}.test.js`;
-    const command = `repeat: SEED=${seed} RUNS=${amount('RUNS', runs)} node ${file}`;
+    const command = `repeat: SEED=${SEED} RUNS=${amount('RUNS', runs)} node ${file}`;
     const { message, cause } = error as Error;
     const why = cause instanceof Error ? cause.message : '';
     throw new Error(`${why}\n${message}\n${command}`, { cause: error });
