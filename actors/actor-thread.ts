@@ -55,7 +55,7 @@ export interface HostedActors {
   readonly finish?: () => void;
   /**
    * If true, the thread yields to its event loop after work, and sleeps as soon as it is idle. The gateway to
-   * etcd sets it, and so do the keeper and the housekeeper of a shared store.
+   * etcd sets it, and so do the maintainer and the housekeeper of a shared store.
    */
   readonly servesIo?: boolean;
   /** Receives the host, for actors that send messages or set timers outside of ActorHost.poll(). */

@@ -1,6 +1,6 @@
 /**
  * The actor interface. The same actors run on worker threads (actor-host.ts) and in the simulator
- * (testing/simulation/).
+ * (simulation/).
  */
 import type { ActorId, Message } from './message.ts';
 

@@ -28,7 +28,9 @@ export function actorThreadsFor(cores: number): number {
   return Math.min(ACTOR_THREADS_MAX, Math.max(1, Math.floor(cores / 4)));
 }
 
-/** Returns the thread of the journal (in a shared store, the keeper), or NO_THREAD for a log not on disk. */
+/**
+ * Returns the thread of the journal (in a shared store, the maintainer), or NO_THREAD for a log not on disk.
+ */
 export function journalThread(threads: ActorThreads): ThreadIndex {
   return threads.isKept === true ? ioThread(threads) : NO_THREAD;
 }
@@ -39,7 +41,7 @@ export function gatewayThread(threads: ActorThreads): ThreadIndex {
 }
 
 /**
- * Returns the thread of the journal, the keeper or the gateway to etcd. It waits for I/O, so it hosts no
+ * Returns the thread of the journal, the maintainer or the gateway to etcd. It waits for I/O, so it hosts no
  * other actor. Returns NO_THREAD for a log in memory.
  */
 export function ioThread({ actorThreads, isKept, isClustered }: ActorThreads): ThreadIndex {

@@ -8,7 +8,7 @@ import { ReadOnlyBackend } from './backends/read-only-backend.ts';
 import { Snapshot } from './objects/history/history.ts';
 import { isTrimmedError } from './objects/records/entry-loader.ts';
 import { openWith } from './open.ts';
-import type { JournalFile } from './store/journal-folder.ts';
+import type { OpenFile } from './store/file-system.ts';
 import { ReadOnlyStore } from './store/read-only-store.ts';
 import { RECOVER_REMEDY } from './store/store-damage.ts';
 import { Tango } from './tango.ts';
@@ -62,7 +62,7 @@ export async function withReadOnlyStore<T>(
 
 /** Like withReadOnlyStore(), for a store in a file that only this process has. It leaves the file open. */
 export async function withStoreFile<T>(
-  file: JournalFile,
+  file: OpenFile,
   { report, verifiesAll = false }: ReadOnlyOptions,
   use: UseStore<T>,
 ): Promise<T> {

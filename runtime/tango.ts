@@ -53,7 +53,7 @@ export class Tango implements AsyncDisposable {
   readonly #parts: TangoParts;
   readonly #openState: OpenState;
   readonly #views: Views;
-  readonly #follower: IdlePlayback;
+  readonly #idlePlayback: IdlePlayback;
   /** @internal */
   protected readonly stateSizes: StateSizes;
   /** This connection's entry in the detection of waits that can never end (log/endless-waits.ts). */
@@ -88,14 +88,14 @@ export class Tango implements AsyncDisposable {
       compactAt: handle.compactAt,
       types,
     });
-    this.#follower = new IdlePlayback(link.client, this.#views);
+    this.#idlePlayback = new IdlePlayback(link.client, this.#views);
     this.stateSizes = new StateSizes(this.#views);
     this.#waitingClient = {
       log: handle.registrar.path,
       hasOtherProcesses: memory.capabilities.hasOtherProcesses,
       attached: () => countAttached(memory),
-      held: () => countAttached(memory, (thread) => memory.threads.isOnlyWaiting(thread)),
-      setHeld: (isHeld) => memory.threads.setOnlyWaiting(link.thread, isHeld),
+      onlyWaiting: () => countAttached(memory, (thread) => memory.threads.isOnlyWaiting(thread)),
+      setOnlyWaiting: (isOn) => memory.threads.setOnlyWaiting(link.thread, isOn),
     };
     addClient(this.#waitingClient);
     const { isOwnerGone } = parts;
@@ -124,14 +124,14 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   object<O>(type: ObjectType<O>, name: string, options?: unknown): Promise<O> {
-    this.#follower.begin();
+    this.#idlePlayback.begin();
     const opener = this.isInUpgradeStep?.() ? 'step' : 'application';
     return timeSliced(this.#views.object(type, name, options, opener));
   }
 
   /** @internal Like object(), but also accepts the name of a hidden object. */
   hiddenObject<O>(type: ObjectType<O>, name: string): Promise<O> {
-    this.#follower.begin();
+    this.#idlePlayback.begin();
     return timeSliced(this.#views.object(type, name, undefined, 'library'));
   }
 
@@ -635,7 +635,7 @@ export class Tango implements AsyncDisposable {
     const { memory, link, owner, backendClient, closeShared } = this.#parts;
     removeClient(this.#waitingClient);
     // Changes made in this event-loop tick count as in progress, so the drain below waits for them.
-    this.#follower.end();
+    this.#idlePlayback.end();
     this.stateSizes.end();
     this.#views.close();
     if (owner !== undefined) memory.threads.markClosed();
@@ -653,7 +653,7 @@ export class Tango implements AsyncDisposable {
 
   #leave(): void {
     this.#leftLog.abort();
-    this.#follower.end();
+    this.#idlePlayback.end();
     this.#views.calls.leave(this.#openState.closedError());
     this.#parts.link.leave();
     this.#parts.watched.leave();

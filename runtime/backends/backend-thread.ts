@@ -1,7 +1,7 @@
 /**
- * Selects the actor for the backend thread: the journal for a store that one process has locked, the keeper
- * for a shared store, or the gateway for a log in etcd. The thread hosts no other actor, because it waits for
- * I/O.
+ * Selects the actor for the backend thread: the journal for a store that one process has locked, the
+ * maintainer for a shared store, or the gateway for a log in etcd. The thread hosts no other actor, because
+ * it waits for I/O.
  *
  * Every actor thread loads this module, so it must import other modules only on demand.
  */
@@ -26,8 +26,8 @@ export async function loadBackendActor(
         journalOn({ thread, times, directory, store: file }, memory, flight);
     }
     case 'shared': {
-      const { loadKeeper } = await import('../processes/keeper-thread.ts');
-      return loadKeeper(backend.store, { thread, times });
+      const { loadMaintainer } = await import('../processes/maintainer-thread.ts');
+      return loadMaintainer(backend.store, { thread, times });
     }
     case 'etcd': {
       const { gatewayOn } = await import('../cluster/gateway.ts');

@@ -19,7 +19,7 @@ import type { SharedStore } from '../processes/shared-store.ts';
 import type { SharedStoreLocation } from '../processes/store-access.ts';
 import type { DirectoryLock } from '../store/directory-lock.ts';
 import type { Recovered } from '../store/disk-store.ts';
-import { isFull } from '../store/journal-folder.ts';
+import { isFull } from '../store/file-system.ts';
 import type { ProcessStats } from '../store/process-files.ts';
 import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
 import { closeOnError, DiskBackendClient } from './disk-backend.ts';
@@ -97,7 +97,7 @@ class SharedDiskBackend extends MemoryBackend {
     const { sequencer } = this.memory;
     let reason = sequencer.rejectReason();
     const failure = await this.#store.close(this.memory);
-    const { StoreReplaced } = await import('../store/journal-writer.ts');
+    const { StoreReplaced } = await import('../store/segment-writer.ts');
     if (failure instanceof StoreReplaced) reason = STORE_REPLACED;
     await this.#migrationLock?.release();
     if (this.#log === undefined || !this.#acknowledgesEarly) return;

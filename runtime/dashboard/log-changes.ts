@@ -5,8 +5,8 @@ import { NO_SEQUENCER, type Projection } from '../../actors/projection.ts';
 
 export interface ThreadRoles {
   /**
-   * Any of `sequencer`, `housekeeper`, `journal`, `gateway`, `owner` and `attached`. The keeper of a shared
-   * store is listed as `journal`.
+   * Any of `sequencer`, `housekeeper`, `journal`, `gateway`, `owner` and `attached`. The maintainer of a
+   * shared store is listed as `journal`.
    */
   readonly roles: readonly string[];
   readonly units: readonly UnitId[];

@@ -9,9 +9,9 @@ import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import type { InlineSync } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { DiskFolder, type FileCheck, type FileIdentity, fileCheck } from '../store/disk-folder.ts';
-import { isFailedSync, type JournalFolder } from '../store/journal-folder.ts';
-import { JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
+import { type Folder, isFailedSync } from '../store/file-system.ts';
 import { LogBatches } from '../store/log-batches.ts';
+import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../store/store-file.ts';
 import { JournalStep } from './journal-step.ts';
 
@@ -29,13 +29,13 @@ export function callerSteps({ directory, file }: StoreLocation): (client: LogCli
 
 export class CallerStep implements InlineSync {
   readonly #client: LogClient;
-  readonly #folder: JournalFolder;
+  readonly #folder: Folder;
   readonly #isCurrentFile: FileCheck;
   #store: StoreFile | undefined;
   #step: JournalStep | undefined;
   isClosed = false;
 
-  constructor(client: LogClient, folder: JournalFolder, isCurrentFile: FileCheck) {
+  constructor(client: LogClient, folder: Folder, isCurrentFile: FileCheck) {
     this.#client = client;
     this.#folder = folder;
     this.#isCurrentFile = isCurrentFile;
@@ -101,7 +101,7 @@ export class CallerStep implements InlineSync {
     if (known?.writer.segments.index === index && known.writer.segments.count === count)
       return known;
     const end = { ...writeLock.end, segments: [{ index, first: 0 }] };
-    const writer = new JournalWriter(file, shape, end, count);
+    const writer = new SegmentWriter(file, shape, end, count);
     const batches = known?.batches ?? new LogBatches(this.#client, shape.segmentBytes);
     this.#step = new JournalStep(this.#client, writer, batches, this.#isCurrentFile);
     return this.#step;

@@ -12,15 +12,15 @@ import type { FileCheck } from '../store/disk-folder.ts';
 import { nextWindow } from '../store/grant-windows.ts';
 import { GrowthLimit } from '../store/growth-limit.ts';
 import { HeaderMarks } from '../store/header-marks.ts';
-import { type JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
 import type { LogBatches } from '../store/log-batches.ts';
+import { type SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { shrinkStep } from '../store/shrinking.ts';
 
 /** The minimum interval between two writes of the file's durable mark. Each adds a block to the next sync. */
 const MARK_MS = 50;
 
 export class JournalStep {
-  readonly writer: JournalWriter;
+  readonly writer: SegmentWriter;
   readonly batches: LogBatches;
   readonly growth: GrowthLimit;
   /** The grant window. It never shrinks, because that many positions may already have been granted. */
@@ -33,7 +33,7 @@ export class JournalStep {
 
   constructor(
     client: LogClient,
-    writer: JournalWriter,
+    writer: SegmentWriter,
     batches: LogBatches,
     isCurrentFile: FileCheck,
   ) {
@@ -60,7 +60,7 @@ export class JournalStep {
   /**
    * Writes and syncs the batch that `batches` has collected. Throws system errors and StoreReplaced.
    * @param isClosed Record a grant window of 0, which marks a clean close.
-   * @param beginsSegment See JournalWriter.write().
+   * @param beginsSegment See SegmentWriter.write().
    */
   write(isClosed = false, beginsSegment = false): void {
     const client = this.#client;

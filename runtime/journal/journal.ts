@@ -20,12 +20,12 @@ import { Deferred } from '../log/deferred.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { beginAppends, checkOverwrites } from '../store/begin-appends.ts';
 import type { FileCheck } from '../store/disk-folder.ts';
-import { isFailedSync, isFull, type JournalFolder } from '../store/journal-folder.ts';
-import { JournalReader } from '../store/journal-reader.ts';
-import { JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
+import { type Folder, isFailedSync, isFull } from '../store/file-system.ts';
 import { LogBatches } from '../store/log-batches.ts';
+import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { isWorthShrinking, ShrinkSchedule } from '../store/shrinking.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../store/store-file.ts';
+import { StoreScanner } from '../store/store-scanner.ts';
 import { evict } from '../store/window.ts';
 import { JournalStep } from './journal-step.ts';
 
@@ -65,7 +65,7 @@ interface Request extends RequestHead {
 export class Journal implements Actor {
   readonly role = 'journal';
   readonly #client: LogClient;
-  readonly #folder: JournalFolder;
+  readonly #folder: Folder;
   readonly #isCurrentFile: FileCheck;
   readonly #reply = new Message();
   #requests: Request[] = [];
@@ -88,7 +88,7 @@ export class Journal implements Actor {
   /** Callers are expected to continue writing the file until this time. */
   #callersActiveUntilMs = 0;
 
-  constructor(client: LogClient, folder: JournalFolder, isCurrentFile: FileCheck) {
+  constructor(client: LogClient, folder: Folder, isCurrentFile: FileCheck) {
     this.#client = client;
     this.#folder = folder;
     this.#isCurrentFile = isCurrentFile;
@@ -264,7 +264,7 @@ export class Journal implements Actor {
     if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;
     // Keep the lock if there is no spare segment, because callers would use the end of this segment, which is
-    // then reserved (RESERVED_SHARE in journal-writer.ts).
+    // then reserved (RESERVED_SHARE in segment-writer.ts).
     if (!this.#hasRequests && index !== undefined && steps.writer.hasSpare) {
       writeLock.setSegment(index, count);
       steps.handOver();
@@ -328,7 +328,7 @@ export class Journal implements Actor {
     const store = this.#currentStore();
     // Check FIRST, so that a retry on a full disk fails before it reads the file.
     checkOverwrites(store.file);
-    const contents = new JournalReader(store.file, STORE_NAME, store.shape).scan();
+    const contents = new StoreScanner(store.file, STORE_NAME, store.shape).scan();
     beginAppends(store, contents, this.#client.memory);
   }
 
@@ -336,11 +336,11 @@ export class Journal implements Actor {
   #recover(): JournalStep {
     const client = this.#client;
     const { file, shape } = this.#currentStore();
-    const { end, window, mayHaveTrims } = new JournalReader(file, STORE_NAME, shape).read();
+    const { end, window, mayHaveTrims } = new StoreScanner(file, STORE_NAME, shape).read();
     if (mayHaveTrims) client.memory.sharedFile.recordTrims(end.number, end.mark);
     if (end.mark < client.memory.sequencer.durableMark()) throw new StoreReplaced();
     const batches = new LogBatches(client, shape.segmentBytes);
-    const writer = new JournalWriter(file, shape, end);
+    const writer = new SegmentWriter(file, shape, end);
     const steps = new JournalStep(client, writer, batches, this.#isCurrentFile);
     steps.window = window;
     // The previous writer may have synced a batch without announcing it. Announce it now: if all threads
@@ -367,7 +367,7 @@ export class Journal implements Actor {
   }
 
   /** Returns true if a thread waits for a trim to be durable, or recording the trim mark frees a segment. */
-  #mustRecordTrims({ trimMark, segments }: JournalWriter): boolean {
+  #mustRecordTrims({ trimMark, segments }: SegmentWriter): boolean {
     if (segments.isFreedBy(this.#client.memory.sequencer.trimMark())) return true;
     return this.#trimmed.size > 0 || this.#requests.some((request) => request.trimMark > trimMark);
   }

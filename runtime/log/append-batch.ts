@@ -63,10 +63,10 @@ export class AppendBatcher {
   }
 
   /** Starts a batch of its own for `appends`, after the appends that were added earlier. */
-  addInOrder(appends: readonly AppendOperation[], keeper: OrderedBatchListener): void {
-    if (this.#failure !== undefined) return keeper.batchFailed(this.#failure);
+  addInOrder(appends: readonly AppendOperation[], listener: OrderedBatchListener): void {
+    if (this.#failure !== undefined) return listener.batchFailed(this.#failure);
     this.#startNext();
-    this.#start(appends, keeper);
+    this.#start(appends, listener);
   }
 
   onSequencerReply(): void {
@@ -88,9 +88,9 @@ export class AppendBatcher {
     this.#start(appends, undefined);
   }
 
-  #start(appends: readonly AppendOperation[], keeper: OrderedBatchListener | undefined): void {
+  #start(appends: readonly AppendOperation[], listener: OrderedBatchListener | undefined): void {
     this.#awaitingTokens++;
-    this.window.enter(new AppendBatch(this, appends, keeper));
+    this.window.enter(new AppendBatch(this, appends, listener));
   }
 }
 
@@ -101,18 +101,18 @@ class AppendBatch implements Operation, RequestHandler {
   readonly #batcher: AppendBatcher;
   readonly #client: AppendClient;
   readonly #appends: readonly AppendOperation[];
-  readonly #keeper: OrderedBatchListener | undefined;
+  readonly #listener: OrderedBatchListener | undefined;
   #epoch = 0;
 
   constructor(
     batcher: AppendBatcher,
     appends: readonly AppendOperation[],
-    keeper?: OrderedBatchListener,
+    listener?: OrderedBatchListener,
   ) {
     this.#batcher = batcher;
     this.#client = batcher.client;
     this.#appends = appends;
-    this.#keeper = keeper;
+    this.#listener = listener;
     this.size = appends.length * appends[0].size;
   }
 
@@ -139,7 +139,7 @@ class AppendBatch implements Operation, RequestHandler {
   }
 
   failed(error: unknown): void {
-    if (this.#keeper !== undefined) this.#keeper.batchFailed(error);
+    if (this.#listener !== undefined) this.#listener.batchFailed(error);
     else for (const append of this.#appends) append.failed(error);
   }
 
@@ -151,7 +151,7 @@ class AppendBatch implements Operation, RequestHandler {
 
   #reject(outcome: number): void {
     for (const append of this.#appends) append.interrupt({ outcome, epoch: this.#epoch });
-    continueSeparately(this.#client, this.#appends, this.#keeper);
+    continueSeparately(this.#client, this.#appends, this.#listener);
   }
 
   #acceptTokens({ position, value, extra }: Message): void {
@@ -170,9 +170,9 @@ class AppendBatch implements Operation, RequestHandler {
       else append.acceptToken(position + i, extra, i * append.headersWords);
       isOneWrite &&= append.interruption === undefined && append.extent === appends[0].extent;
     }
-    if (isOneWrite) new ChainWrite(this.#client, appends, this.#keeper).send();
+    if (isOneWrite) new ChainWrite(this.#client, appends, this.#listener).send();
     // Concurrent writes to several chains could fail for an earlier entry and succeed for a later entry.
-    else if (this.#keeper !== undefined) this.#keeper.batchInterrupted(appends);
+    else if (this.#listener !== undefined) this.#listener.batchInterrupted(appends);
     else this.#writeEachChain();
   }
 
@@ -200,16 +200,16 @@ class AppendBatch implements Operation, RequestHandler {
 class ChainWrite implements RequestHandler {
   readonly #client: AppendClient;
   readonly #appends: readonly AppendOperation[];
-  readonly #keeper: OrderedBatchListener | undefined;
+  readonly #listener: OrderedBatchListener | undefined;
 
   constructor(
     client: AppendClient,
     appends: readonly AppendOperation[],
-    keeper?: OrderedBatchListener,
+    listener?: OrderedBatchListener,
   ) {
     this.#client = client;
     this.#appends = appends;
-    this.#keeper = keeper;
+    this.#listener = listener;
   }
 
   send(): void {
@@ -234,7 +234,7 @@ class ChainWrite implements RequestHandler {
     if (appends[0].index < appends[0].extent.chain.length) return this.send();
     this.#client.memory.views.wakeWaiters();
     for (let i = 0; i < appends.length; i++) appends[i].complete();
-    this.#keeper?.batchDone();
+    this.#listener?.batchDone();
   }
 
   /** @param stoppedAt The address at which the unit stopped, if `outcome` is the state of an address. */
@@ -247,15 +247,15 @@ class ChainWrite implements RequestHandler {
       // The reply may be for a duplicate of the request, and the original may have written further entries.
       else if (outcome === SlotOutcome.WRITTEN) append.interrupt({ outcome: NO_ANSWER, epoch });
     }
-    continueSeparately(this.#client, this.#appends, this.#keeper);
+    continueSeparately(this.#client, this.#appends, this.#listener);
   }
 }
 
 function continueSeparately(
   client: AppendClient,
   appends: readonly AppendOperation[],
-  keeper: OrderedBatchListener | undefined,
+  listener: OrderedBatchListener | undefined,
 ): void {
-  if (keeper !== undefined) keeper.batchInterrupted(appends);
+  if (listener !== undefined) listener.batchInterrupted(appends);
   else for (const append of appends) client.finish(append);
 }

@@ -1,6 +1,7 @@
 /**
  * Delays results until the entries that they depend on are durable (protocol.md#durable). In a shared store,
- * the requests to "the journal" go to the keeper, and only need a sync: the entries are already in the file.
+ * the requests to "the journal" go to the maintainer, and only need a sync: the entries are already in the
+ * file.
  */
 
 import { clientActor } from '../../actors/actor-ids.ts';

@@ -3,10 +3,10 @@
  * make that change, as with a forgotten take() in a test. The main thread warns once. If the waiting call is
  * on the main thread, the warning includes its stack.
  *
- * A worker records in the thread table that only a wait keeps it alive (it is "held", which is unrelated to
- * holds on positions). Once all workers have been held for a while, the main thread unrefs its timer, and
- * `beforeExit` shows whether it has any other work. It must not do so earlier: other `beforeExit` listeners,
- * in a test framework or in a program that closes its log, would assume that the process is exiting.
+ * A worker records in the thread table that only a wait keeps it alive. Once all workers have been in that
+ * state for a while, the main thread unrefs its timer, and `beforeExit` shows whether it has any other work.
+ * It must not do so earlier: other `beforeExit` listeners, in a test framework or in a program that closes
+ * its log, would assume that the process is exiting.
  */
 import { isMainThread } from 'node:worker_threads';
 import { LISTS_ACTIVE_RESOURCES } from '../../common/other-runtimes.ts';
@@ -29,8 +29,8 @@ export interface WaitingClient {
   /** Returns the number of clients that are attached to the log, including this one. */
   attached(): number;
   /** Returns how many of those clients are kept alive only by a wait. */
-  held(): number;
-  setHeld(isHeld: boolean): void;
+  onlyWaiting(): number;
+  setOnlyWaiting(isOn: boolean): void;
 }
 
 const clients = new Set<WaitingClient>();
@@ -84,9 +84,9 @@ function poll(): void {
   if (!isMainThread) {
     if (!isForgotten || !isIdle()) return resetIdlePolls();
     idlePolls++;
-    for (const client of clients) client.setHeld(true);
+    for (const client of clients) client.setOnlyWaiting(true);
   } else if (!hasWarned) {
-    if ((waits.size > 0 && !isForgotten) || !areOthersHeld()) return resetIdlePolls();
+    if ((waits.size > 0 && !isForgotten) || !areOthersOnlyWaiting()) return resetIdlePolls();
     idlePolls++;
     if (idlePolls === IDLE_POLLS_MAX && waits.size > 0) {
       process.on('beforeExit', warn);
@@ -101,20 +101,20 @@ function poll(): void {
 function resetIdlePolls(): void {
   if (idlePolls === 0) return;
   idlePolls = 0;
-  if (!isMainThread) for (const client of clients) client.setHeld(false);
+  if (!isMainThread) for (const client of clients) client.setOnlyWaiting(false);
   process.off('beforeExit', warn);
   if (waits.size > 0) pollTimer?.ref();
 }
 
 /** Returns whether all other threads only wait, in every log that this thread has open. */
-function areOthersHeld(): boolean {
-  let held = waits.size;
+function areOthersOnlyWaiting(): boolean {
+  let waiting = waits.size;
   for (const client of clients) {
     const own = [...clients].filter(({ log }) => log === client.log).length;
-    if (client.hasOtherProcesses || client.held() + own < client.attached()) return false;
-    held += client.held();
+    if (client.hasOtherProcesses || client.onlyWaiting() + own < client.attached()) return false;
+    waiting += client.onlyWaiting();
   }
-  return held > 0;
+  return waiting > 0;
 }
 
 /** Returns whether this thread has no active resource, as listed by Node, that could run code by itself. */

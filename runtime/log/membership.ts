@@ -25,7 +25,7 @@ export function hasActorThreads({ sizes, threads }: LogMemory): boolean {
 }
 
 /**
- * Returns whether the journal's thread (in a shared store, the keeper's) has died, and the owner has not
+ * Returns whether the journal's thread (in a shared store, the maintainer's) has died, and the owner has not
  * replaced it yet.
  */
 export function isJournalMissing({ sizes, threads }: LogMemory): boolean {

@@ -195,7 +195,7 @@ const ATTACH_MAX = 1024;
 const ATTACH_DEFAULT_MIN = 256;
 const ATTACH_PER_CORE = 4;
 const HOUSEKEEPER_THREADS = 1;
-/** The backend thread, which hosts the journal, the keeper of a shared store, or the gateway to etcd. */
+/** The backend thread, which hosts the journal, the maintainer of a shared store, or the gateway to etcd. */
 const BACKEND_THREADS = 1;
 const KEYS = (
   'link sequencer storageUnits spareUnits replicas actorThreads logBytes entryBytesMax attachMax ' +

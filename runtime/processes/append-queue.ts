@@ -22,15 +22,15 @@ interface QueuedAppend {
 
 export class AppendQueue {
   readonly #client: LogClient;
-  readonly #turns: FileLock;
+  readonly #lock: FileLock;
   readonly #append: (entry: AppendRequest) => Position;
   readonly #queue = new Queue<QueuedAppend>();
   #isRunning = false;
 
   /** @param append Appends an entry with the write lock, or returns DECLINED if it has to be called again. */
-  constructor(client: LogClient, turns: FileLock, append: (entry: AppendRequest) => Position) {
+  constructor(client: LogClient, lock: FileLock, append: (entry: AppendRequest) => Position) {
     this.#client = client;
-    this.#turns = turns;
+    this.#lock = lock;
     this.#append = append;
   }
 
@@ -83,7 +83,7 @@ export class AppendQueue {
       return this.#append(entry);
     };
     for (const backoff = new RepairBackoff(this.#client); ; yield* backoff.pause()) {
-      const position = yield* this.#turns.withLock(append, deadline);
+      const position = yield* this.#lock.withLock(append, deadline);
       if (position !== DECLINED) return position;
       if (deadline.passed) throw timeoutError('the sequencer', 'nothing was appended');
       if (backoff.wouldDeadlock)

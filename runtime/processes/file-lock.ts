@@ -30,7 +30,7 @@ const BLOCK_MS_MAX = 2;
 const FROZEN_POLL_MS = 50;
 
 /** What FileLock needs from SharedFileClient. */
-interface Gateway {
+interface FollowedFile {
   readonly cursor: BatchCursor;
   readonly isClosed: boolean;
   readonly hasJoined: boolean;
@@ -44,7 +44,7 @@ export class FileLock {
   reservedAt = -1;
   readonly #client: LogClient;
   readonly #access: StoreAccess;
-  readonly #gateway: Gateway;
+  readonly #file: FollowedFile;
   /** The number of the last batch when this thread first had to wait after that batch, and the time then. */
   #waitingAt = -1;
   #waitingSinceMs = 0;
@@ -52,10 +52,10 @@ export class FileLock {
   #checkedMs = 0;
   #napEndedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(client: LogClient, access: StoreAccess, gateway: Gateway) {
+  constructor(client: LogClient, access: StoreAccess, file: FollowedFile) {
     this.#client = client;
     this.#access = access;
-    this.#gateway = gateway;
+    this.#file = file;
   }
 
   /**
@@ -63,17 +63,17 @@ export class FileLock {
    * at once, or if another thread has reserved the next batch. Throws if the log accepts no more changes.
    */
   tryLock(): boolean {
-    const gateway = this.#gateway;
+    const file = this.#file;
     const { sequencer, storeProgress } = this.#client.memory;
-    if (gateway.isClosed) throw diskError(JOURNAL_ENDED, 'nothing was changed');
-    if (!gateway.hasJoined || !this.#access.tryLock()) return false;
+    if (file.isClosed) throw diskError(JOURNAL_ENDED, 'nothing was changed');
+    if (!file.hasJoined || !this.#access.tryLock()) return false;
     let isReady = false;
     try {
       // Check AFTER taking the lock: the owner sets the reason, and THEN takes the lock for its last sync.
       const reason = sequencer.rejectReason();
       if (reason !== 0) throw diskError(reason, 'nothing was changed');
-      storeProgress?.setHolding(gateway.cursor.last.checksum | 1);
-      isReady = gateway.trySync() && !this.#isReservedByOther() && gateway.tryRecordProcess();
+      storeProgress?.setHolding(file.cursor.last.checksum | 1);
+      isReady = file.trySync() && !this.#isReservedByOther() && file.tryRecordProcess();
     } finally {
       if (!isReady) this.unlock();
     }
@@ -85,7 +85,7 @@ export class FileLock {
     if (this.tryLock()) return true;
     // Do not block in a flight, which would delay a reconfiguration. Nor block if this thread has already had
     // to wait since the last batch, because the lock may then stay unavailable for long.
-    if (this.#client.flight.depth > 0 || this.#waitingAt === this.#gateway.cursor.last.number)
+    if (this.#client.flight.depth > 0 || this.#waitingAt === this.#file.cursor.last.number)
       return false;
     const nowMs = this.#client.context.now();
     const napMs = nowMs - this.#napEndedMs < CONTENDED_MS ? CONTENDED_NAP_MS : NAP_MS;
@@ -93,7 +93,7 @@ export class FileLock {
       this.#access.nap(napMs);
       this.#napEndedMs = this.#client.context.now();
       // Follow the file now, so that less is left to do with the lock.
-      if (this.#gateway.trySync() && !this.#isReservedByOther() && this.tryLock()) return true;
+      if (this.#file.trySync() && !this.#isReservedByOther() && this.tryLock()) return true;
     }
     return false;
   }
@@ -106,7 +106,7 @@ export class FileLock {
   /** Waits for the lock, and calls `action` with it. Throws ERR_TIMEOUT, or like tryLock(). */
   *withLock<T>(action: () => T, deadline = new Deadline(this.#client)): Procedure<T> {
     for (const backoff = new RepairBackoff(this.#client); !this.tryLock(); yield* backoff.pause()) {
-      this.#gateway.trySync();
+      this.#file.trySync();
       this.#checkTimeout(deadline);
     }
     try {
@@ -117,13 +117,13 @@ export class FileLock {
   }
 
   #isReservedByOther(): boolean {
-    const { reservedMs = 0, last } = this.#gateway.cursor;
+    const { reservedMs = 0, last } = this.#file.cursor;
     return reservedMs > 0 && last.number !== this.reservedAt && this.#waitedMs() < reservedMs;
   }
 
   /** Returns how long this thread has been trying for the lock since the last batch was written. */
   #waitedMs(): number {
-    const [{ number }, nowMs] = [this.#gateway.cursor.last, this.#client.context.now()];
+    const [{ number }, nowMs] = [this.#file.cursor.last, this.#client.context.now()];
     if (number !== this.#waitingAt || nowMs - this.#triedMs > FROZEN_MS)
       [this.#waitingAt, this.#waitingSinceMs] = [number, nowMs];
     this.#triedMs = nowMs;
@@ -139,7 +139,7 @@ export class FileLock {
     const waitedMs = this.#waitedMs();
     if (deadline.passed || waitedMs >= this.#client.times.operationMs)
       throw blockedError(this.#access.processes());
-    if (waitedMs < FROZEN_MS || this.#gateway.waitingReads === 0) return;
+    if (waitedMs < FROZEN_MS || this.#file.waitingReads === 0) return;
     const nowMs = this.#client.context.now();
     if (nowMs - this.#checkedMs < FROZEN_POLL_MS) return;
     const processes = this.#access.processes();

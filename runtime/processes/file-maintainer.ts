@@ -1,7 +1,7 @@
 /**
- * The actor on the backend thread of a process that shares a store. It takes the place of the journal, but
- * no change passes through it. It syncs the file for threads that continue with other work meanwhile, and
- * does the upkeep that no caller should wait for:
+ * The *maintainer* is the actor on the backend thread of a process that shares a store. It takes the place of
+ * the journal, but no change passes through it. It syncs the file for threads that continue with other work
+ * meanwhile, and does the upkeep that no caller should wait for:
  *
  *   follow    applies other processes' batches and trims, syncs, and evicts positions from memory
  *   maintain  grows and shrinks the file, repairs the end mark, and checkpoints the stream state
@@ -32,7 +32,7 @@ const ROUND_MS = 50;
 export class FileMaintainer implements Actor {
   readonly role = 'journal';
   readonly #client: LogClient;
-  readonly #gateway: SharedFileClient;
+  readonly #file: SharedFileClient;
   readonly #trims: PendingTrims;
   readonly #space: StoreSpace;
   readonly #requests: RequestHead[] = [];
@@ -41,11 +41,11 @@ export class FileMaintainer implements Actor {
   #dropped = 0;
   #isCheckpointing = false;
 
-  constructor(client: LogClient, gateway: SharedFileClient, access: StoreAccess) {
+  constructor(client: LogClient, file: SharedFileClient, access: StoreAccess) {
     this.#client = client;
-    this.#gateway = gateway;
+    this.#file = file;
     this.#trims = new PendingTrims(client);
-    this.#space = new StoreSpace(client, gateway, access);
+    this.#space = new StoreSpace(client, file, access);
   }
 
   start(context: ActorContext): void {
@@ -67,8 +67,8 @@ export class FileMaintainer implements Actor {
     let outcome: number = SlotOutcome.OK;
     try {
       // Follow FIRST: a request may be for a batch that only records a trim.
-      this.#gateway.trySync();
-      this.#gateway.tryWrite();
+      this.#file.trySync();
+      this.#file.tryWrite();
     } catch (error) {
       throwUnlessTangoError(error);
       outcome = DISK_FAILED;
@@ -85,39 +85,39 @@ export class FileMaintainer implements Actor {
 
   /** Called when the log is closed. The owner makes the last sync. */
   finish(): void {
-    this.#gateway.close();
+    this.#file.close();
   }
 
   *#runRounds(): Procedure<void> {
-    for (; !this.#gateway.isClosed; yield* pause(ROUND_MS)) {
+    for (; !this.#file.isClosed; yield* pause(ROUND_MS)) {
       try {
-        if (this.#gateway.hasJoined) yield* this.#round();
+        if (this.#file.hasJoined) yield* this.#round();
       } catch (error) {
         // The next round tries again. The application's own calls report a lasting failure.
-        this.#gateway.failure(error, 'the upkeep of the store has failed');
+        this.#file.failure(error, 'the upkeep of the store has failed');
       }
     }
   }
 
   *#round(): Procedure<void> {
     const client = this.#client;
-    const gateway = this.#gateway;
+    const file = this.#file;
     const { sequencer } = client.memory;
-    yield* gateway.sync();
-    if (gateway.isClosed) return;
+    yield* file.sync();
+    if (file.isClosed) return;
     this.#applyTrims();
-    gateway.tryWrite();
-    gateway.markDurable();
+    file.tryWrite();
+    file.markDurable();
     client.space.flush();
     // There are no holes, so spare the housekeeper the search for them.
-    sequencer.raiseDecidedMark(gateway.cursor.mark);
+    sequencer.raiseDecidedMark(file.cursor.mark);
     // Retain the junk that is not in the file yet (store-member.ts).
-    if (!gateway.isUnrecorded || gateway.cursor.mark >= sequencer.tail()) evict(client);
+    if (!file.isUnrecorded || file.cursor.mark >= sequencer.tail()) evict(client);
     // Without an end mark, every read has to list the segments.
-    if (gateway.cursor.reservedMs === undefined && gateway.cursor.bytesLeft > 0)
-      gateway.tryWithLock(() => gateway.writer.writeEndMark());
+    if (file.cursor.reservedMs === undefined && file.cursor.bytesLeft > 0)
+      file.tryWithLock(() => file.writer.writeEndMark());
     // A thread that died with the write lock has left holding() set. Taking and releasing the lock clears it.
-    if (client.memory.storeProgress?.holding() !== 0) gateway.tryWithLock(() => {});
+    if (client.memory.storeProgress?.holding() !== 0) file.tryWithLock(() => {});
     if (sequencer.rejectReason() === 0) client.outsideFlight(() => this.#space.maintain());
     this.#checkpointStreams();
     const mark = sequencer.memoryMark();

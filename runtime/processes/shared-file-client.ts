@@ -32,8 +32,8 @@ import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { BatchCursor } from '../store/batch-cursor.ts';
-import { isFailedSync, isFull } from '../store/journal-folder.ts';
-import { StoreReplaced } from '../store/journal-writer.ts';
+import { isFailedSync, isFull } from '../store/file-system.ts';
+import { StoreReplaced } from '../store/segment-writer.ts';
 import { AppendQueue } from './append-queue.ts';
 import { FileLock } from './file-lock.ts';
 import type { StoreAccess } from './store-access.ts';
@@ -52,7 +52,7 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
   readonly #client: LogClient;
   readonly #access: StoreAccess;
   readonly #follower: StoreFollower;
-  readonly #turns: FileLock;
+  readonly #lock: FileLock;
   readonly #watcher: StoreWatcher;
   readonly #queue: AppendQueue;
   readonly #streamHeaders: Int32Array;
@@ -80,9 +80,9 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
       now: () => client.context.now(),
     });
     this.#follower = new StoreFollower(client, cursor, () => this.#syncTrim());
-    this.#turns = new FileLock(client, access, this);
+    this.#lock = new FileLock(client, access, this);
     this.#watcher = new StoreWatcher(access, memory.views, () => this.trySync());
-    this.#queue = new AppendQueue(client, this.#turns, (entry) => this.#append(entry, undefined));
+    this.#queue = new AppendQueue(client, this.#lock, (entry) => this.#append(entry, undefined));
     this.#streamHeaders = new Int32Array(STREAMS_PER_ENTRY_MAX * memory.sequencer.headerWords);
   }
 
@@ -143,7 +143,7 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
   ): number {
     if (!this.#queue.isEmpty) return DECLINED;
     try {
-      if (!this.#turns.tryLockBriefly()) return DECLINED;
+      if (!this.#lock.tryLockBriefly()) return DECLINED;
       try {
         if (guard?.onlyAt !== undefined && guard.onlyAt !== this.cursor.mark) return DECLINED;
         // No notice announces that this process's lease has expired (process-watch.ts). So decline, and let
@@ -151,7 +151,7 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
         if (guard !== undefined && this.#mayHaveLostSessions()) return DECLINED;
         return this.#append({ payload, streams, kind, urgent: false }, guard?.notices);
       } finally {
-        this.#turns.unlock();
+        this.#lock.unlock();
       }
     } catch (error) {
       // Nothing was appended. The slow path meets the same error, and reports it.
@@ -168,7 +168,7 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
     const client = this.#client;
     const { sequencer } = client.memory;
     const isTrimForced = lowestHold === undefined;
-    yield* this.#turns.withLock(() => {
+    yield* this.#lock.withLock(() => {
       const { last } = this.cursor;
       // A header can force only its own trim mark, which never decreases. Forcing that mark for a lower
       // position would remove pinned entries above the position.
@@ -186,7 +186,7 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
 
   *trimOne(position: Position): Procedure<void> {
     const { cursor, writer } = this;
-    const batch = yield* this.#turns.withLock(() => {
+    const batch = yield* this.#lock.withLock(() => {
       writer.begin();
       writer.batch.addTrimmed(cursor.mark - position);
       this.#write(() => writer.write({ hasNoTrims: false }));
@@ -203,31 +203,31 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
   }
 
   *reserve(ms: number): Procedure<void> {
-    yield* this.#turns.withLock(() => {
+    yield* this.#lock.withLock(() => {
       this.#write(() => this.writer.writeEndMark(Math.min(Math.ceil(ms), RESERVED_MS_MAX)));
-      this.#turns.reservedAt = this.cursor.last.number;
+      this.#lock.reservedAt = this.cursor.last.number;
     });
   }
 
   cancelReservation(): void {
-    const turns = this.#turns;
-    if (turns.reservedAt !== this.cursor.last.number) return;
+    const lock = this.#lock;
+    if (lock.reservedAt !== this.cursor.last.number) return;
     // If this fails, the reservation expires by itself.
     this.tryWithLock(() => {
-      if (turns.reservedAt === this.cursor.last.number) this.writer.writeEndMark();
+      if (lock.reservedAt === this.cursor.last.number) this.writer.writeEndMark();
     });
-    turns.reservedAt = -1;
+    lock.reservedAt = -1;
   }
 
   /** Calls `action` with the write lock, and returns false if the lock is taken or if `action` fails. */
   tryWithLock(action: () => void): boolean {
     try {
-      if (!this.#turns.tryLock()) return false;
+      if (!this.#lock.tryLock()) return false;
       try {
         this.#write(action);
         return true;
       } finally {
-        this.#turns.unlock();
+        this.#lock.unlock();
       }
     } catch (error) {
       if (error instanceof TangoError) return false;
@@ -255,14 +255,15 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
     const ended = (): void => {
       this.#isSyncing = false;
     };
-    // Ask the keeper. An async sync on this thread's descriptor could hide a failure from a blocking sync.
+    // Ask the maintainer. An async sync on this thread's descriptor could hide a failure from a blocking
+    // sync.
     this.#client.run(wakeJournal(this.#client), { done: ended, failed: ended });
     this.kick();
   }
 
   /**
    * Records in the file's header which batches are durable, so that their loss is recognized as damage. Does
-   * nothing if the write lock is taken. Only the keeper calls it. Throws system errors and StoreReplaced.
+   * nothing if the write lock is taken. Only the maintainer calls it. Throws system errors and StoreReplaced.
    */
   markDurable(): void {
     const { storeProgress, sequencer } = this.#client.memory;

@@ -23,7 +23,7 @@ import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import type { FoundBatch } from '../store/batch.ts';
 import { busyError } from '../store/directory-holder.ts';
 import { DiskStore, type Recovered } from '../store/disk-store.ts';
-import { isFailedSync, isFull } from '../store/journal-folder.ts';
+import { isFailedSync, isFull } from '../store/file-system.ts';
 import { FROZEN_MS, ProcessFile, readProcesses } from '../store/process-files.ts';
 import { NO_JOINING } from '../store/process-roster.ts';
 import { directoryError, type StoreDirectory } from '../store/store-directory.ts';

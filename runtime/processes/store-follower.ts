@@ -30,7 +30,7 @@ import {
   type RecordVisitor,
 } from '../store/batch.ts';
 import type { BatchCursor, BatchVisitor } from '../store/batch-cursor.ts';
-import { StoreReplaced } from '../store/journal-writer.ts';
+import { StoreReplaced } from '../store/segment-writer.ts';
 
 /** A cursor that is this many positions behind the tail skips the batches that other threads have applied. */
 const JUMP_POSITIONS_MIN = 8;

@@ -8,9 +8,9 @@
  * since this process joined the store.
  */
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
+import { isFailedSync } from '../store/file-system.ts';
 import { HeaderMarks, Mark, writeMark } from '../store/header-marks.ts';
-import { isFailedSync } from '../store/journal-folder.ts';
-import { StoreReplaced } from '../store/journal-writer.ts';
+import { StoreReplaced } from '../store/segment-writer.ts';
 import type { StoreFile } from '../store/store-file.ts';
 
 export class StoreHealth {

@@ -15,17 +15,17 @@ import { firstIncarnation, processOf } from '../../shared-memory/process-table.t
 import { Absent } from '../store/batch.ts';
 import { BatchCursor, NO_VISITOR } from '../store/batch-cursor.ts';
 import { checkOverwrites } from '../store/begin-appends.ts';
-import { isFailedSync, isFull } from '../store/journal-folder.ts';
-import {
-  contentsOf,
-  damagedError,
-  type JournalContents,
-  rewriteUnsynced,
-} from '../store/journal-reader.ts';
+import { isFailedSync, isFull } from '../store/file-system.ts';
 import { PROCESS_MAX } from '../store/process-roster.ts';
 import { copiesIn, segmentsFrom, withoutOriginals } from '../store/segment-list.ts';
 import { segmentOffset } from '../store/segments.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
+import {
+  contentsOf,
+  damagedError,
+  rewriteUnsynced,
+  type StoreContents,
+} from '../store/store-scanner.ts';
 import { upgradeFormat } from '../store/store-shape.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreWriter } from './store-writer.ts';
@@ -104,7 +104,7 @@ export class StoreMember {
    * Describes the store up to the cursor. `window` is 0 because other processes are still using the store: no
    * granted position has been lost, so none has to become junk.
    */
-  contents(): JournalContents {
+  contents(): StoreContents {
     const { segments, last, offset } = this.cursor;
     const started = withoutOriginals(segments.read()).filter(({ number }) => number <= last.number);
     return {

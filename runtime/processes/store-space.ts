@@ -1,12 +1,12 @@
 /**
- * Manages the size of a shared store's file, for the keeper of each process. It grows the file ahead of the
- * writers, so that they need not do so with the write lock. It also shrinks the file, and publishes how much
- * more the store can hold.
+ * Manages the size of a shared store's file, for the maintainer of each process. It grows the file ahead of
+ * the writers, so that they need not do so with the write lock. It also shrinks the file, and publishes how
+ * much more the store can hold.
  */
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { GrowthLimit } from '../store/growth-limit.ts';
-import { type JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
+import { type SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { ShrinkSchedule } from '../store/shrinking.ts';
 import type { SharedFileClient } from './shared-file-client.ts';
 import type { StoreAccess } from './store-access.ts';
@@ -18,25 +18,25 @@ const SHRINK_STEPS_MAX = 2;
 
 export class StoreSpace {
   readonly #client: LogClient;
-  readonly #gateway: SharedFileClient;
+  readonly #file: SharedFileClient;
   readonly #access: StoreAccess;
   readonly #growth: GrowthLimit;
   readonly #shrinking = new ShrinkSchedule();
   /** The segments in use, and a description of the state of the store for which they were listed. */
-  #listed: { readonly writer: JournalWriter; readonly state: string } | undefined;
+  #listed: { readonly writer: SegmentWriter; readonly state: string } | undefined;
   /** The last batch and the time at the last measurement of the free space. */
   #measured = { number: -1, ms: 0 };
 
-  constructor(client: LogClient, gateway: SharedFileClient, access: StoreAccess) {
+  constructor(client: LogClient, file: SharedFileClient, access: StoreAccess) {
     this.#client = client;
-    this.#gateway = gateway;
+    this.#file = file;
     this.#access = access;
     this.#growth = new GrowthLimit(access.store.file, access.store.shape.segmentBytes);
   }
 
   /** Call it AFTER following the file. Throws system errors, except for a full disk. */
   maintain(): void {
-    const { cursor } = this.#gateway;
+    const { cursor } = this.#file;
     const nowMs = this.#client.context.now();
     const before = this.#listed;
     // Read the marks BEFORE the listing, which counts the segments below both of them as free.
@@ -54,8 +54,8 @@ export class StoreSpace {
   }
 
   /** Returns a writer that lists the segments in use, or undefined if they changed during the listing. */
-  #segments(): JournalWriter | undefined {
-    const { cursor, writer } = this.#gateway;
+  #segments(): SegmentWriter | undefined {
+    const { cursor, writer } = this.#file;
     const retainedFrom = this.#client.memory.storeProgress?.retainedFrom();
     const state = `${cursor.segmentIndex} ${cursor.last.segments} ${cursor.last.trimMark} ${retainedFrom}`;
     try {
@@ -74,7 +74,7 @@ export class StoreSpace {
    * Adds a segment if the free space is less than half a segment, the reserve for deletions, or the largest
    * entry. At a quota, it tries regardless, because the quota may have been raised.
    */
-  #grow(writer: JournalWriter, nowMs: number): JournalWriter {
+  #grow(writer: SegmentWriter, nowMs: number): SegmentWriter {
     const { segmentBytes, entryBytesMax } = this.#access.store.shape;
     const wanted = Math.max(segmentBytes / 2, this.#client.space.reserveBytes, entryBytesMax);
     if (writer.freeBytes(0) >= wanted && !this.#growth.isAtQuota) return writer;
@@ -85,7 +85,7 @@ export class StoreSpace {
     return this.#segments() ?? writer;
   }
 
-  #publishFreeSpace(writer: JournalWriter, nowMs: number): void {
+  #publishFreeSpace(writer: SegmentWriter, nowMs: number): void {
     const { usage, storeProgress, journalStats } = this.#client.memory;
     const growthBytes = this.#growth.bytes(writer.bytes, nowMs);
     journalStats[JournalStat.FILE_BYTES] = writer.bytes;
@@ -94,13 +94,12 @@ export class StoreSpace {
   }
 
   #shrink(): void {
-    const gateway = this.#gateway;
+    const file = this.#file;
     for (let steps = 0; steps < SHRINK_STEPS_MAX && this.#shrinking.isInProgress; steps++) {
-      gateway.tryWithLock(() => {
+      file.tryWithLock(() => {
         this.#listed = undefined;
         try {
-          if (gateway.writer.shrink())
-            this.#shrinking.finished(gateway.writer.listSegments().segments);
+          if (file.writer.shrink()) this.#shrinking.finished(file.writer.listSegments().segments);
         } catch (error) {
           this.#shrinking.failed();
           throw error;

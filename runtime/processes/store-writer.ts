@@ -22,13 +22,13 @@ import { BATCH_HEADER_BYTES, END_MARK_BYTES, UNSYNCED_MAX } from '../store/batch
 import { type BatchCursor, NO_VISITOR } from '../store/batch-cursor.ts';
 import { BatchWriter, endMarkOf } from '../store/batch-writer.ts';
 import type { FileCheck } from '../store/disk-folder.ts';
-import { isFailedSync, writeFully } from '../store/journal-folder.ts';
-import { contentsOf } from '../store/journal-reader.ts';
-import { type BatchFields, JournalWriter, StoreReplaced } from '../store/journal-writer.ts';
+import { isFailedSync, writeFully } from '../store/file-system.ts';
 import { segmentsFrom, withoutOriginals } from '../store/segment-list.ts';
+import { type BatchFields, SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { segmentOffset, segmentsIn } from '../store/segments.ts';
 import { shrinkStep } from '../store/shrinking.ts';
 import type { StoreFile } from '../store/store-file.ts';
+import { contentsOf } from '../store/store-scanner.ts';
 import { StoreHealth } from './store-health.ts';
 
 /**
@@ -61,7 +61,7 @@ export class StoreWriter {
   readonly #progress: StoreProgress;
   readonly #window: number;
   /** A writer for the current segment. It does not know which other segments are free by now. */
-  #inSegment: JournalWriter | undefined;
+  #inSegment: SegmentWriter | undefined;
   /** When mayJoin() first found no end mark. */
   #unmarkedSinceMs: number | undefined;
 
@@ -184,7 +184,7 @@ export class StoreWriter {
    * Returns a writer that knows which segments are in use now, in a file of `count` segments. It needs no
    * lock if the result is only used for estimates.
    */
-  listSegments(count?: number): JournalWriter {
+  listSegments(count?: number): SegmentWriter {
     const { store, cursor } = this.#parts;
     const { last } = cursor;
     // Free segments only up to the trim mark that the store records, AND that every process has applied.
@@ -194,11 +194,11 @@ export class StoreWriter {
     );
     if (started.at(-1)?.index !== cursor.segmentIndex) throw new StoreReplaced();
     const { end } = contentsOf(store.shape, segmentsFrom(started, trimMark), last, cursor.offset);
-    return new JournalWriter(store.file, store.shape, { ...end, trimMark }, count);
+    return new SegmentWriter(store.file, store.shape, { ...end, trimMark }, count);
   }
 
   /** Moves a writer from listSegments() to the cursor, which must still be in the same segment. */
-  continued(writer: JournalWriter): JournalWriter {
+  continued(writer: SegmentWriter): SegmentWriter {
     const { cursor, store } = this.#parts;
     const { number, checksum } = cursor.last;
     if (writer.end.number === number && writer.end.checksum === checksum) return writer;
@@ -214,7 +214,7 @@ export class StoreWriter {
     return writer;
   }
 
-  #writerInSegment(): JournalWriter {
+  #writerInSegment(): SegmentWriter {
     const { last, segmentIndex } = this.#parts.cursor;
     const known = this.#inSegment?.segments;
     if (known?.index !== segmentIndex || known.count !== last.segments) this.#inSegment = undefined;
@@ -222,7 +222,7 @@ export class StoreWriter {
   }
 
   /** Syncs, and returns a writer that may begin or move segments. */
-  #syncedWriter(): JournalWriter {
+  #syncedWriter(): SegmentWriter {
     const { file, shape } = this.#parts.store;
     // Count BEFORE the sync. Other processes grow the file without the lock, and without syncing it.
     const count = segmentsIn(file, shape.segmentBytes);
@@ -231,7 +231,7 @@ export class StoreWriter {
     return this.listSegments(count);
   }
 
-  #write(writer: JournalWriter, changes: HeaderChanges, beginsSegment: boolean): void {
+  #write(writer: SegmentWriter, changes: HeaderChanges, beginsSegment: boolean): void {
     const { store, cursor, memory } = this.#parts;
     const { last } = cursor;
     let unsynced = this.#unsynced();

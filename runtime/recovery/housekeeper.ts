@@ -78,8 +78,8 @@ export class Housekeeper implements Actor {
       { everyMs: MONITOR_MS, round: () => monitor.round() },
       { everyMs: RESTORE_MS, round: () => restore(client) },
       { everyMs: client.times.holeFillMs, round: () => filler.round() },
-      // With a shared store, FileMaintainer writes the checkpoints, and the units hold too few entries to need
-      // warming.
+      // With a shared store, the maintainer writes the checkpoints, and the units hold too few entries to
+      // need warming.
       ...(client.memory.sizes.isShared
         ? []
         : [

@@ -50,7 +50,7 @@ export class Monitor {
     this.#heartbeatsPolledMs = now;
     const { threads, sizes } = client.memory;
     for (let thread = 0; thread < sizes.actorThreads; thread++) {
-      // Skip the thread of the journal, the keeper or the gateway: slow I/O would make it look stalled.
+      // Skip the thread of the journal, the maintainer or the gateway: slow I/O would make it look stalled.
       if (thread === ioThread(sizes)) continue;
       if (thread !== own && threads.state(thread) === ThreadState.ALIVE)
         this.#checkHeartbeat(thread);

@@ -8,10 +8,10 @@ import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
 import { countTrimmed } from '../log/trimmed-count.ts';
 import { ownershipOfCopy } from './file-ownership.ts';
+import type { Folder } from './file-system.ts';
 import { Mark, writeMark } from './header-marks.ts';
-import type { JournalFolder } from './journal-folder.ts';
-import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { LogBatches } from './log-batches.ts';
+import { EMPTY, SegmentWriter } from './segment-writer.ts';
 import { acquireDirectory, directoryError, hasStore } from './store-directory.ts';
 import {
   createTemporaryStore,
@@ -61,7 +61,7 @@ export async function backUp(log: BackupSource, directory: string): Promise<Posi
 }
 
 /** Makes one attempt. Resolves to undefined if a trim invalidated it. An incomplete copy is removed. */
-async function tryBackUp(log: BackupSource, folder: JournalFolder): Promise<Position | undefined> {
+async function tryBackUp(log: BackupSource, folder: Folder): Promise<Position | undefined> {
   const { sizes, sharedFile } = log.client.memory;
   const source = sharedFile.descriptor();
   const ownership = source < 0 ? undefined : ownershipOfCopy(source);
@@ -98,7 +98,7 @@ function* copy(
     // This tail defines the backup. Read it AFTER the count: trims are permanent, so a position that is
     // trimmed from now on, and before it is copied, makes the copy's count of trimmed positions differ.
     const end = client.tail();
-    const writer = new JournalWriter(file, shape, { ...EMPTY, mark: trimMark, trimMark });
+    const writer = new SegmentWriter(file, shape, { ...EMPTY, mark: trimMark, trimMark });
     const batches = new LogBatches(client, shape.segmentBytes);
     const write = (): void => {
       const threads = backend.incarnationsUsed(batches.writtenBy);

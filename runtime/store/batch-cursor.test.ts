@@ -3,8 +3,8 @@ import * as assert from 'uvu/assert';
 import { BATCH_HEADER_BYTES, END_MARK_BYTES } from './batch.ts';
 import { BatchCursor, type BatchVisitor, NO_VISITOR } from './batch-cursor.ts';
 import { BatchWriter, endMarkOf } from './batch-writer.ts';
-import { writeFully } from './journal-folder.ts';
-import { EMPTY, JournalWriter, StoreReplaced } from './journal-writer.ts';
+import { writeFully } from './file-system.ts';
+import { EMPTY, SegmentWriter, StoreReplaced } from './segment-writer.ts';
 import { segmentOffset } from './segments.ts';
 import { copyStore } from './store-copy.ts';
 import { STORE_NAME } from './store-file.ts';
@@ -27,7 +27,7 @@ class Store {
   readonly disk = new SimulatedDisk();
   readonly shape = smallShape(SEGMENT_BYTES);
   readonly file = createStore(this.disk, this.shape).file;
-  readonly writer = new JournalWriter(this.file, this.shape, EMPTY);
+  readonly writer = new SegmentWriter(this.file, this.shape, EMPTY);
   trimMark = 0;
 
   /** The file offset after the last batch. */

@@ -24,14 +24,14 @@ import {
   type FoundBatch,
   follows,
 } from './batch.ts';
+import type { ReadableFile } from './file-system.ts';
 import { HeaderMarks, Mark } from './header-marks.ts';
-import type { ReadableFile } from './journal-folder.ts';
-import { damagedError } from './journal-reader.ts';
-import { StoreReplaced } from './journal-writer.ts';
 import type { FileShape } from './segment-index.ts';
 import { SegmentList, type StartedSegment, withoutOriginals } from './segment-list.ts';
+import { StoreReplaced } from './segment-writer.ts';
 import { segmentOffset } from './segments.ts';
 import { STORE_NAME } from './store-file.ts';
+import { damagedError } from './store-scanner.ts';
 import { SHAPE_BYTES } from './store-shape.ts';
 
 /** The size of the first read of advance(), which usually finds little or nothing, and of later reads. */

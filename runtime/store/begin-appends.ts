@@ -3,12 +3,12 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './batch.ts';
 import { BatchWriter } from './batch-writer.ts';
+import type { OpenFile } from './file-system.ts';
 import { firstWindow } from './grant-windows.ts';
 import { HeaderMarks, Mark, writeMark } from './header-marks.ts';
-import type { JournalFile } from './journal-folder.ts';
-import { type JournalContents, syncRecovered } from './journal-reader.ts';
-import { JournalWriter } from './journal-writer.ts';
+import { SegmentWriter } from './segment-writer.ts';
 import type { StoreFile } from './store-file.ts';
+import { type StoreContents, syncRecovered } from './store-scanner.ts';
 import { type StoreShape, upgradeFormat } from './store-shape.ts';
 
 /**
@@ -17,7 +17,7 @@ import { type StoreShape, upgradeFormat } from './store-shape.ts';
  */
 export function beginAppends(
   { file, shape }: StoreFile,
-  contents: JournalContents,
+  contents: StoreContents,
   memory: LogMemory,
 ): void {
   const first = firstWindow(memory);
@@ -37,7 +37,7 @@ export function beginAppends(
 }
 
 /** Overwrites one byte with itself. On a disk that rejects overwrites, this is the cheapest way to fail. */
-export function checkOverwrites(file: JournalFile): void {
+export function checkOverwrites(file: OpenFile): void {
   const byte = new Uint8Array(1);
   file.read(byte, 0);
   file.write(byte, 0);
@@ -48,14 +48,14 @@ export function checkOverwrites(file: JournalFile): void {
  * `first` positions. It must be durable BEFORE any new position is granted (protocol.md#durable).
  */
 function writeOpened(
-  file: JournalFile,
+  file: OpenFile,
   shape: StoreShape,
-  { end, threads, window, mayHaveTrims }: JournalContents,
+  { end, threads, window, mayHaveTrims }: StoreContents,
   first: number,
 ): void {
   const batch = new BatchWriter(BATCH_HEADER_BYTES + RUN_BYTES);
   batch.begin(BATCH_HEADER_BYTES + RUN_BYTES);
   for (let i = 0; i < window; i++) batch.addAbsent(Absent.JUNK);
   const head = { trimMark: end.trimMark, threads, window: first, hasNoTrims: !mayHaveTrims };
-  new JournalWriter(file, shape, end).write(batch, head);
+  new SegmentWriter(file, shape, end).write(batch, head);
 }

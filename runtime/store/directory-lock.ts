@@ -24,8 +24,8 @@ import {
   thisThread,
 } from './directory-holder.ts';
 import { type FileIdentity, isSameFile, unlessMissing } from './disk-folder.ts';
+import { isFull } from './file-system.ts';
 import { folderHolder, isFolderLock, QUIET_MS, removeDeadFolder } from './folder-lock.ts';
-import { isFull } from './journal-folder.ts';
 import { adoptFile, removeUnusable, WRITE_FLAGS } from './side-files.ts';
 import { STORE_NAME } from './store-file.ts';
 import { StoreLock, sleepOneMs } from './store-lock.ts';

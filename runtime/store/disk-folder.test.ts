@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DiskFolder, makeFolder, type SystemCalls } from './disk-folder.ts';
-import { isFull, writeFully } from './journal-folder.ts';
+import { isFull, writeFully } from './file-system.ts';
 
 const disk = suite('disk folder');
 

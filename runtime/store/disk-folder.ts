@@ -1,5 +1,5 @@
 /**
- * Implements JournalFolder and JournalFile on the real file system. Threads share file descriptors, so every
+ * Implements Folder and OpenFile on the real file system. Threads share file descriptors, so every
  * read and write has an explicit offset.
  */
 import * as fs from 'node:fs';
@@ -8,7 +8,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { retryWhileBusy } from './busy-files.ts';
 import { copyOwnership, type Ownership, PRIVATE_MODE } from './file-ownership.ts';
-import type { JournalFile, JournalFolder, ReadableFile } from './journal-folder.ts';
+import type { Folder, OpenFile, ReadableFile } from './file-system.ts';
 import { STORE_NAME } from './store-file.ts';
 
 /** The device and inode numbers, which identify a file among those that currently exist. */
@@ -26,7 +26,7 @@ const UNSYNCABLE_CODES = ['EACCES', 'EPERM', 'EROFS', 'ENOTSUP', 'ENOSYS', 'EBAD
 /** See fileCheck(). */
 const CHECKS_PER_STAT = 64;
 
-export class DiskFolder implements JournalFolder {
+export class DiskFolder implements Folder {
   readonly #path: string;
   readonly #system: SystemCalls;
   readonly #platform: typeof process.platform;
@@ -41,7 +41,7 @@ export class DiskFolder implements JournalFolder {
   /**
    * Opens a file, or returns undefined if it is missing. Use 'r' if the process may lack write permission.
    */
-  open(name: string, flags: 'r' | 'r+' = 'r+'): JournalFile | undefined {
+  open(name: string, flags: 'r' | 'r+' = 'r+'): OpenFile | undefined {
     return unlessMissing(() => this.#open(name, flags));
   }
 
@@ -49,7 +49,7 @@ export class DiskFolder implements JournalFolder {
    * If the folder has no store, the folder may be new, so its own path is made durable first.
    * @param ownership Defaults to the ownership of the folder's store, if there is one.
    */
-  create(name: string, ownership?: Ownership): JournalFile {
+  create(name: string, ownership?: Ownership): OpenFile {
     const store = unlessMissing(() => fs.statSync(join(this.#path, STORE_NAME)));
     if (store === undefined) this.#syncParents();
     // Unlink instead of truncating, which would follow symlinks and affect others that have the file open.
@@ -116,7 +116,7 @@ export class DiskFolder implements JournalFolder {
   }
 }
 
-class DiskFile implements JournalFile {
+class DiskFile implements OpenFile {
   /** Set to -1 on close, because the system may reuse the number for another file. */
   #descriptor: number;
   /** The path of the descriptor's symbolic link in /proc, cached for path(). */
@@ -207,7 +207,7 @@ class DiskFile implements JournalFile {
 }
 
 /** Wraps a descriptor of a file in `directory`. The caller closes the descriptor, not the result. */
-export function diskFileOn(descriptor: number, directory: string): JournalFile {
+export function diskFileOn(descriptor: number, directory: string): OpenFile {
   return new DiskFile(descriptor, fs, directory);
 }
 
@@ -294,7 +294,7 @@ export function makeFolder(path: string): string | undefined {
 }
 
 /** Returns true if the store's path still refers to this open file. */
-export type FileCheck = (file: JournalFile) => boolean;
+export type FileCheck = (file: OpenFile) => boolean;
 
 /**
  * Creates a FileCheck. A stat call would be simplest, but Linux then updates the file's timestamp on the next
@@ -302,7 +302,7 @@ export type FileCheck = (file: JournalFile) => boolean;
  * That detects a removal or rename, but not a new mount, so every CHECKS_PER_STAT-th check uses stat.
  */
 export function fileCheck(path: string, identity: FileIdentity): FileCheck {
-  let checked: JournalFile | undefined;
+  let checked: OpenFile | undefined;
   let checks = 0;
   let isPathReliable = true;
   return (file) => {

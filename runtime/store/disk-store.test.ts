@@ -25,9 +25,9 @@ import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './batch.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { DiskFolder } from './disk-folder.ts';
 import { DiskStore } from './disk-store.ts';
-import { JournalReader } from './journal-reader.ts';
-import { JournalWriter } from './journal-writer.ts';
+import { SegmentWriter } from './segment-writer.ts';
 import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
+import { StoreScanner } from './store-scanner.ts';
 
 const MIB = 1024 * 1024;
 const diskStore = suite('disk store');
@@ -92,11 +92,11 @@ diskStore(
     const memory = await fill({ logBytes: 8 * MIB, entryBytesMax: 4096 });
     const limit = memory.sequencer.grantLimit();
     const { file, shape } = openStore(new DiskFolder(directory)) as StoreFile;
-    const { end, window } = new JournalReader(file, STORE_NAME, shape).read();
+    const { end, window } = new StoreScanner(file, STORE_NAME, shape).read();
     const batch = new BatchWriter(BATCH_HEADER_BYTES + RUN_BYTES);
     batch.begin(BATCH_HEADER_BYTES + RUN_BYTES);
     for (let at = end.mark; at < limit; at++) batch.addAbsent(Absent.JUNK);
-    new JournalWriter(file, shape, end).write(batch, { trimMark: 0, threads: 0, window });
+    new SegmentWriter(file, shape, end).write(batch, { trimMark: 0, threads: 0, window });
     file.close();
     const journal = startJournal(memory);
     assert.is(memory.sequencer.grantLimit(), limit + window);

@@ -28,7 +28,6 @@ import { checkOpenOptions } from '../options/open-options.ts';
 import { beginAppends } from './begin-appends.ts';
 import { type FileIdentity, isLink } from './disk-folder.ts';
 import { readFromStore } from './file-reader.ts';
-import { type JournalContents, JournalReader } from './journal-reader.ts';
 import { checkNotMoved } from './moved-store.ts';
 import {
   acquireDirectory,
@@ -46,6 +45,7 @@ import {
   type StoreFile,
 } from './store-file.ts';
 import { StoreRewriter } from './store-rewriter.ts';
+import { type StoreContents, StoreScanner } from './store-scanner.ts';
 import { grownSizes, ID_END, limitOf, type StoreShape, shapeOf } from './store-shape.ts';
 import { openWindow } from './window.ts';
 
@@ -68,7 +68,7 @@ export class DiskStore {
   readonly #directory: StoreDirectory;
   #store: StoreFile | undefined;
   /** The contents of #store, known after fill(). */
-  #contents: JournalContents | undefined;
+  #contents: StoreContents | undefined;
   /** Whether #store still has the temporary name. */
   #isTemporary = false;
   /** The log whose threads read #store. */
@@ -156,11 +156,11 @@ export class DiskStore {
    * @param shared The store's contents, if other processes have it open. The file is then neither scanned nor
    *   copied to a larger store.
    */
-  async fill(memory: LogMemory, options: LogOptions, shared?: JournalContents): Promise<Recovered> {
+  async fill(memory: LogMemory, options: LogOptions, shared?: StoreContents): Promise<Recovered> {
     const startedMs = performance.now();
     try {
       const store = this.#store ?? this.#createTemporary(shapeOf(options, randomInt(ID_END)));
-      const found = shared ?? new JournalReader(store.file, STORE_NAME, store.shape).scan();
+      const found = shared ?? new StoreScanner(store.file, STORE_NAME, store.shape).scan();
       const { end, cutBytes, recordBytes } = found;
       if (shared === undefined) checkFits(recordBytes, store.shape, options);
       this.#contents = found;
@@ -249,11 +249,11 @@ export class DiskStore {
     const larger = this.#createTemporary(shapeOf(sizes, randomInt(ID_END)));
     try {
       const copy = new StoreRewriter(larger);
-      copy.end(new JournalReader(file, STORE_NAME, shape).scan(copy));
+      copy.end(new StoreScanner(file, STORE_NAME, shape).scan(copy));
     } finally {
       file.close();
     }
-    this.#contents = new JournalReader(larger.file, NEW_NAME, larger.shape).scan();
+    this.#contents = new StoreScanner(larger.file, NEW_NAME, larger.shape).scan();
   }
 }
 
@@ -276,8 +276,8 @@ function checkFits(recordBytes: readonly number[], shape: StoreShape, options: L
 export function fillFrom(
   store: StoreFile,
   memory: LogMemory,
-  contents = new JournalReader(store.file, STORE_NAME, store.shape).scan(),
-): JournalContents {
+  contents = new StoreScanner(store.file, STORE_NAME, store.shape).scan(),
+): StoreContents {
   openWindow(memory, store, contents, contents.window);
   const tail = memory.sequencer.tail();
   // Set the grant limit to the tail BEFORE other threads can access the memory, so that no position is

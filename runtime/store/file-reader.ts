@@ -21,7 +21,7 @@ import {
 import { countOf } from '../objects/values/count-of.ts';
 import { Absent, BatchReader, type RecordVisitor } from './batch.ts';
 import { sharedDiskFile } from './disk-folder.ts';
-import type { ReadableFile } from './journal-folder.ts';
+import type { ReadableFile } from './file-system.ts';
 import { BatchLoader, type FileShape, type Page, SegmentIndex } from './segment-index.ts';
 import { segmentOffset, segmentsIn } from './segments.ts';
 import { damagedError } from './store-damage.ts';

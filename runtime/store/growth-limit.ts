@@ -3,13 +3,13 @@
  * quota shows only when the file cannot grow although there is free space. From then on the disk counts as
  * full, until the file's size changes.
  */
-import { isFailedSync, isFull, type JournalFile } from './journal-folder.ts';
+import { isFailedSync, isFull, type OpenFile } from './file-system.ts';
 
 /** How long the free space is cached, and how long the file is not grown after a failed attempt. */
 const CACHE_MS = 100;
 
 export class GrowthLimit {
-  readonly #file: JournalFile;
+  readonly #file: OpenFile;
   readonly #segmentBytes: number;
   /** How many bytes the file could grow, with the time and the file size at which that was measured. */
   #measured = { bytes: 0, atMs: 0, size: -1 };
@@ -17,7 +17,7 @@ export class GrowthLimit {
   #quotaSize: number | undefined;
   #retryMs = 0;
 
-  constructor(file: JournalFile, segmentBytes: number) {
+  constructor(file: OpenFile, segmentBytes: number) {
     this.#file = file;
     this.#segmentBytes = segmentBytes;
   }

@@ -2,11 +2,11 @@ import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BatchWriter } from './batch-writer.ts';
+import { writeFully } from './file-system.ts';
 import { HeaderMarks, Mark, writeMark } from './header-marks.ts';
-import { writeFully } from './journal-folder.ts';
-import { JournalReader } from './journal-reader.ts';
-import { EMPTY, JournalWriter } from './journal-writer.ts';
+import { EMPTY, SegmentWriter } from './segment-writer.ts';
 import { STORE_NAME } from './store-file.ts';
+import { StoreScanner } from './store-scanner.ts';
 import { readHeader, SHAPE_BYTES, upgradeFormat } from './store-shape.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { createStore, entryWith, smallShape } from './testing/store-entries.ts';
@@ -19,7 +19,7 @@ const headerMarks = suite('header marks');
 function newStore() {
   const disk = new SimulatedDisk();
   const { file } = createStore(disk, SHAPE);
-  const writer = new JournalWriter(file, SHAPE, EMPTY);
+  const writer = new SegmentWriter(file, SHAPE, EMPTY);
   const write = (trimMark = 0, beginsSegment = false): void => {
     const batch = new BatchWriter(SHAPE.segmentBytes);
     const entry = entryWith(writer.mark, new Uint8Array(SECTOR_BYTES).fill(1));
@@ -27,7 +27,7 @@ function newStore() {
     batch.addEntry(entry, 0, entry.length);
     writer.write(batch, { trimMark, threads: 0, window: 1 }, beginsSegment);
   };
-  const scan = () => new JournalReader(file, STORE_NAME, SHAPE).scan();
+  const scan = () => new StoreScanner(file, STORE_NAME, SHAPE).scan();
   return { disk, file, writer, write, scan, marks: new HeaderMarks(file, SHAPE.id) };
 }
 

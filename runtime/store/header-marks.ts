@@ -14,7 +14,7 @@
  * contains it unchanged, so a mark is written without the block's checksum. A torn mark counts as 0.
  */
 import { crc32 } from 'node:zlib';
-import { isFull, type JournalFile, type ReadableFile, writeFully } from './journal-folder.ts';
+import { isFull, type OpenFile, type ReadableFile, writeFully } from './file-system.ts';
 
 /** The file offsets of the marks. */
 export const Mark = {
@@ -65,7 +65,7 @@ export class HeaderMarks {
    * Raises the durable mark of `file` to `number`. Call it with the write lock, AFTER isIntact().
    * @param last The number of the store's last batch. A torn mark may have been as high as that.
    */
-  raiseDurable(file: JournalFile, number: number, last = number): void {
+  raiseDurable(file: OpenFile, number: number, last = number): void {
     const lowest = (decode(this.#sector, Mark.DURABLE) ?? last - 1) + 1;
     if (!this.isWritable || number < lowest) return;
     if (writeMark(file, Mark.DURABLE, number)) this.#highest = number;
@@ -81,7 +81,7 @@ export class HeaderMarks {
 }
 
 /** Writes a mark without syncing it. Returns false if the disk is too full to overwrite a block. */
-export function writeMark(file: JournalFile, mark: Mark, number: number): boolean {
+export function writeMark(file: OpenFile, mark: Mark, number: number): boolean {
   const bytes = Buffer.alloc(MARK_BYTES);
   bytes.writeBigUInt64LE(BigInt(number));
   bytes.writeInt32LE(checksumOf(bytes), NUMBER_BYTES);

@@ -6,7 +6,7 @@ import type { LogAccess } from '../log/log-access.ts';
 import { PositionReader } from '../log/position-reader.ts';
 import { Absent, BATCH_HEADER_BYTES } from './batch.ts';
 import { BatchWriter } from './batch-writer.ts';
-import type { JournalWriter } from './journal-writer.ts';
+import type { SegmentWriter } from './segment-writer.ts';
 
 /** The size limit of a batch, unless one entry can be larger. It is large enough to amortize the sync. */
 const BATCH_BYTES_MAX = 256 * 1024;
@@ -41,7 +41,7 @@ export class LogBatches {
    * @param isLast Record undecided positions as junk instead of stopping.
    * @param trimmed Individually trimmed positions to record, whose entries are already in the file.
    */
-  collect(writer: JournalWriter, end: number, isLast = false, trimmed: Iterable<number> = []) {
+  collect(writer: SegmentWriter, end: number, isLast = false, trimmed: Iterable<number> = []) {
     this.#collectFrom(writer.mark, writer.capacityFor(0), end, isLast, trimmed);
     // If no position fits into the rest of the current segment, collect a batch for a new segment.
     if (this.batch.positions > 0 || !this.#isOutOfSpace) return;

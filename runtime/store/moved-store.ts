@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
 import { DiskFolder } from './disk-folder.ts';
-import { type JournalFolder, writeFully } from './journal-folder.ts';
+import { type Folder, writeFully } from './file-system.ts';
 import { directoryError } from './store-directory.ts';
 
 const NAME = 'moved-to-etcd.json';
@@ -89,14 +89,14 @@ function writeMove(directory: string, move: Move): void {
   folder.sync();
 }
 
-export function checkNotMoved(folder: JournalFolder, directory: string): void {
+export function checkNotMoved(folder: Folder, directory: string): void {
   const move = readMove(folder);
   if (move === undefined) return;
   const text = 'the store has moved to etcd, or was about to: open it with `etcd` as well';
   throw new TangoError('ERR_UNSUPPORTED', `${text}: directory=${directory} prefix=${move.prefix}`);
 }
 
-function readMove(folder: JournalFolder): Move | undefined {
+function readMove(folder: Folder): Move | undefined {
   const file = folder.open(NAME);
   if (file === undefined) return undefined;
   const bytes = new Uint8Array(file.size());

@@ -21,15 +21,15 @@ import {
   unlessMissing,
 } from './disk-folder.ts';
 import { FileReader } from './file-reader.ts';
-import type { JournalFile, ReadableFile } from './journal-folder.ts';
-import { type JournalContents, JournalReader, type JournalVisitor } from './journal-reader.ts';
-import type { JournalEnd } from './journal-writer.ts';
+import type { OpenFile, ReadableFile } from './file-system.ts';
 import { listProcesses } from './process-files.ts';
+import type { StoreEnd } from './segment-writer.ts';
 import { segmentOffset } from './segments.ts';
 import { copyStore, type StoreCopy } from './store-copy.ts';
 import { damagedError, RECOVER_REMEDY } from './store-damage.ts';
 import { directoryError } from './store-directory.ts';
 import { STORE_NAME } from './store-file.ts';
+import { type StoreContents, StoreScanner, type StoreVisitor } from './store-scanner.ts';
 import { readHeader, type StoreShape } from './store-shape.ts';
 import { TolerantFile } from './tolerant-file.ts';
 import { openWindow } from './window.ts';
@@ -41,10 +41,10 @@ export interface ReadOptions {
   readonly onRead?: (bytes: number) => void;
 }
 
-/** Makes a JournalReader decode and verify all batches. */
-const DISCARDING_VISITOR: JournalVisitor = { begin() {}, entry() {}, absent() {}, trimmed() {} };
+/** Makes a StoreScanner decode and verify all batches. */
+const DISCARDING_VISITOR: StoreVisitor = { begin() {}, entry() {}, absent() {}, trimmed() {} };
 
-const NO_WRITES: Omit<JournalFile, keyof ReadableFile> = {
+const NO_WRITES: Omit<OpenFile, keyof ReadableFile> = {
   write: throwReadOnly,
   sync: throwReadOnly,
   truncate: throwReadOnly,
@@ -56,20 +56,20 @@ export class ReadOnlyStore implements Disposable {
   readonly format: number;
   readonly shape: StoreShape;
   readonly bytes: number;
-  readonly #file: JournalFile;
+  readonly #file: OpenFile;
   readonly #ownsFile: boolean;
   readonly #writtenMs: number | undefined;
   readonly #options: ReadOptions;
   #bytesRead = 0;
   #copy: StoreCopy | undefined;
-  #contents: JournalContents | undefined;
+  #contents: StoreContents | undefined;
   #memory: LogMemory | undefined;
 
   /**
    * Reads the header, even if the store is in use. Throws ERR_INVALID_ARGUMENT if there is no store.
    * @param file An open file to read instead of the directory's store. The caller closes it.
    */
-  constructor(directory: string, options: ReadOptions = {}, file?: JournalFile) {
+  constructor(directory: string, options: ReadOptions = {}, file?: OpenFile) {
     this.#options = options;
     this.directory = resolve(directory);
     this.#file = file ?? openForReading(this.directory);
@@ -92,7 +92,7 @@ export class ReadOnlyStore implements Disposable {
   }
 
   /** Copies the store to `target`. See copyStore(). */
-  copyTo(target: JournalFile): StoreCopy {
+  copyTo(target: OpenFile): StoreCopy {
     return copyStore({ file: this.#counted(this.#file), shape: this.shape }, target);
   }
 
@@ -102,7 +102,7 @@ export class ReadOnlyStore implements Disposable {
   }
 
   /** Returns the file offset at which the last batch ends, or undefined if there is no batch. */
-  endOffsetOf({ segments, offset }: JournalEnd): number | undefined {
+  endOffsetOf({ segments, offset }: StoreEnd): number | undefined {
     const last = segments.at(-1);
     return last && segmentOffset(last.index, this.shape.segmentBytes) + offset;
   }
@@ -114,7 +114,7 @@ export class ReadOnlyStore implements Disposable {
     // A copy has only batches that were verified.
     const verifiesAll = this.#options.verifiesAll && this.#copy === undefined;
     const contents = verifiesAll
-      ? new JournalReader(file, STORE_NAME, store.shape).scan(DISCARDING_VISITOR)
+      ? new StoreScanner(file, STORE_NAME, store.shape).scan(DISCARDING_VISITOR)
       : findEnd(file, store.shape);
     // In an open store, an incomplete last batch is a write in progress.
     this.#contents = this.#copy ? { ...this.#copy.source, cutBytes: 0 } : contents;
@@ -126,7 +126,7 @@ export class ReadOnlyStore implements Disposable {
   }
 
   /** What fill() has found. The offsets refer to the store's own file, even if fill() has read a copy. */
-  get contents(): JournalContents {
+  get contents(): StoreContents {
     assert(this.#contents !== undefined, 'fill() must be called first');
     return this.#contents;
   }
@@ -144,7 +144,7 @@ export class ReadOnlyStore implements Disposable {
   }
 
   /** Wraps `file` so that its reads are reported to `onRead`, and its writes throw. */
-  #counted(file: ReadableFile): JournalFile {
+  #counted(file: ReadableFile): OpenFile {
     return {
       ...NO_WRITES,
       size: () => file.size(),
@@ -171,8 +171,8 @@ export async function isInUse(directory: string): Promise<boolean> {
  * Calls `write` with a new temporary file, which the caller closes unless `write` throws.
  * @param what Names the store that is copied, for the message of a system error.
  */
-export function writeTemporaryCopy<T>(what: string, write: (file: JournalFile) => T): T {
-  let file: JournalFile | undefined;
+export function writeTemporaryCopy<T>(what: string, write: (file: OpenFile) => T): T {
+  let file: OpenFile | undefined;
   try {
     file = createUnnamedFile();
     return write(file);
@@ -185,11 +185,11 @@ export function writeTemporaryCopy<T>(what: string, write: (file: JournalFile) =
   }
 }
 
-/** Like JournalReader.scan(), but tolerates unreadable blocks if they cannot hide the end of the store. */
-function findEnd(file: JournalFile, shape: StoreShape): JournalContents {
+/** Like StoreScanner.scan(), but tolerates unreadable blocks if they cannot hide the end of the store. */
+function findEnd(file: OpenFile, shape: StoreShape): StoreContents {
   const tolerant = new TolerantFile(file);
-  const read: JournalFile['read'] = (bytes, at) => tolerant.read(bytes, at);
-  const contents = new JournalReader({ ...file, read }, STORE_NAME, shape).scan();
+  const read: OpenFile['read'] = (bytes, at) => tolerant.read(bytes, at);
+  const contents = new StoreScanner({ ...file, read }, STORE_NAME, shape).scan();
   const [unreadable] = tolerant.unreadableBlocks();
   if (unreadable === undefined) return contents;
   // A process that opens a closed store writes a minimal batch directly after the last batch, if it fits.
@@ -217,7 +217,7 @@ function throwReadOnly(): never {
 }
 
 /** Creates a private file and unlinks it at once, so that even a killed process leaves nothing behind. */
-function createUnnamedFile(): JournalFile {
+function createUnnamedFile(): OpenFile {
   const path = join(tmpdir(), `tangolog-${randomUUID()}`);
   const descriptor = openSync(path, 'wx+', 0o600);
   unlinkSync(path);
@@ -225,8 +225,8 @@ function createUnnamedFile(): JournalFile {
 }
 
 /** Opens the file of a store. Throws ERR_INVALID_ARGUMENT if it is missing, or may not be read. */
-export function openForReading(directory: string): JournalFile {
-  let file: JournalFile | undefined;
+export function openForReading(directory: string): OpenFile {
+  let file: OpenFile | undefined;
   try {
     file = new DiskFolder(directory).open(STORE_NAME, 'r');
   } catch (cause) {

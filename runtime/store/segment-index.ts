@@ -12,7 +12,7 @@ import {
   follows,
   type RecordVisitor,
 } from './batch.ts';
-import type { ReadableFile } from './journal-folder.ts';
+import type { ReadableFile } from './file-system.ts';
 import { displacementOf, segmentOffset } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 

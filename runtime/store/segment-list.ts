@@ -1,6 +1,6 @@
 /** Lists the segments of a store's file that begin with a valid batch. Other processes may be writing it. */
 import type { FoundBatch } from './batch.ts';
-import type { ReadableFile } from './journal-folder.ts';
+import type { ReadableFile } from './file-system.ts';
 import { BatchLoader, type FileShape } from './segment-index.ts';
 import { type Segment, segmentOffset, segmentsIn } from './segments.ts';
 

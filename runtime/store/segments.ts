@@ -15,10 +15,10 @@ import { BATCH_HEADER_BYTES, type BatchReader, OFFSET_PERIOD } from './batch.ts'
 import {
   isFailedSync,
   isFull,
-  type JournalFile,
+  type OpenFile,
   type ReadableFile,
   writeFully,
-} from './journal-folder.ts';
+} from './file-system.ts';
 import { SHAPE_BYTES } from './store-shape.ts';
 
 /** A new store has one segment to write to, and the spare. */
@@ -40,14 +40,14 @@ export interface Segment {
 }
 
 export class Segments {
-  readonly #file: JournalFile;
+  readonly #file: OpenFile;
   readonly #bytes: number;
   /** The segments in use, in position order. The last one is being written. */
   readonly #used: Segment[];
   #count: number;
 
   constructor(
-    file: JournalFile,
+    file: OpenFile,
     bytes: number,
     used: readonly Segment[],
     count = segmentsIn(file, bytes),
@@ -192,7 +192,7 @@ export function segmentsIn(file: ReadableFile, segmentBytes: number): number {
 }
 
 /** Preallocates by writing zeros, so a full disk is detected early and later syncs write no metadata. */
-export function writeZeros(file: JournalFile, fileOffset: number, bytes: number): void {
+export function writeZeros(file: OpenFile, fileOffset: number, bytes: number): void {
   const blank = new Uint8Array(Math.min(SLICE_BYTES, bytes));
   for (let done = 0; done < bytes; done += blank.length) {
     writeFully(file, blank.subarray(0, bytes - done), fileOffset + done);

@@ -1,12 +1,12 @@
 /**
- * Returns the free segments of a store's file to the file system. The journal, or the keeper of a shared
+ * Returns the free segments of a store's file to the file system. The journal, or the maintainer of a shared
  * store, runs these steps. Other batches may be written between them:
  *
  *   switch to a low segment ──▶ move high segments down ──▶ write a batch with the new count ──▶ truncate
  *
  * The file is a valid store after every disk call (segments.ts).
  */
-import type { JournalWriter } from './journal-writer.ts';
+import type { SegmentWriter } from './segment-writer.ts';
 import { MOVABLE_MAX, type Segments } from './segments.ts';
 
 /** The free segments to retain: the spare, and the next one to be written. */
@@ -27,7 +27,7 @@ const NEARLY_EMPTY_SHARE = 1 / 8;
 type SegmentCounts = Pick<Segments, 'count' | 'usedCount'>;
 
 export interface ShrinkCalls {
-  /** Writes and syncs a batch without positions. See JournalWriter.write() for `beginsSegment`. */
+  /** Writes and syncs a batch without positions. See SegmentWriter.write() for `beginsSegment`. */
   writeEmpty(beginsSegment: boolean): void;
   /** Runs a call that waits for the disk. */
   blocking(call: () => void): void;
@@ -39,7 +39,7 @@ export function isWorthShrinking({ count, usedCount }: SegmentCounts): boolean {
 }
 
 /** Runs the next step and returns true if it was the last. If it throws, the file must be read again. */
-export function shrinkStep(writer: JournalWriter, { writeEmpty, blocking }: ShrinkCalls): boolean {
+export function shrinkStep(writer: SegmentWriter, { writeEmpty, blocking }: ShrinkCalls): boolean {
   const { segments } = writer;
   const count = segments.usedCount + FREE_RETAINED;
   if (count >= segments.count) return true;
@@ -72,7 +72,7 @@ export class ShrinkSchedule {
   #regrownCount = Number.POSITIVE_INFINITY;
 
   /**
-   * Call at each step of the journal, or round of the keeper. Returns whether to call shrinkStep().
+   * Call at each step of the journal, or round of the maintainer. Returns whether to call shrinkStep().
    * @param isAtQuota See GrowthLimit. The file then keeps its size unless it is nearly empty.
    */
   isDue(segments: SegmentCounts, nowMs: number, isAtQuota = false): boolean {

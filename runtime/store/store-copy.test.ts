@@ -3,12 +3,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { BatchWriter } from './batch-writer.ts';
-import type { JournalFile } from './journal-folder.ts';
-import { JournalReader } from './journal-reader.ts';
-import { EMPTY, JournalWriter } from './journal-writer.ts';
+import type { OpenFile } from './file-system.ts';
+import { EMPTY, SegmentWriter } from './segment-writer.ts';
 import { shrinkStep } from './shrinking.ts';
 import { copyStore } from './store-copy.ts';
 import type { StoreFile } from './store-file.ts';
+import { StoreScanner } from './store-scanner.ts';
 import { encodeShape, SHAPE_BYTES, type StoreShape } from './store-shape.ts';
 
 const SIZES = { entryBytesMax: 1024, logBytes: 2 ** 16, storageUnits: 1, replicas: 1 };
@@ -23,7 +23,7 @@ const HEADER = {
   kind: EntryKind.APPLICATION,
 };
 
-function memoryFile(): JournalFile {
+function memoryFile(): OpenFile {
   const bytes = Buffer.alloc(2 ** 18);
   let size = 0;
   return {
@@ -46,12 +46,12 @@ function memoryFile(): JournalFile {
 /** A store with three entries per segment. Each entry ends with its position, modulo 256. */
 class Source {
   readonly file = memoryFile();
-  readonly writer: JournalWriter;
+  readonly writer: SegmentWriter;
   readonly #batch = new BatchWriter(SHAPE.segmentBytes);
 
   constructor() {
     this.file.write(encodeShape(SHAPE), 0);
-    this.writer = new JournalWriter(this.file, SHAPE, EMPTY);
+    this.writer = new SegmentWriter(this.file, SHAPE, EMPTY);
   }
 
   /** Appends `count` entries, and trims all but the last `retained`. */
@@ -76,7 +76,7 @@ class Source {
   /** Copies the store, and calls `onRead` with the number of each read before it is made. */
   copy(onRead: (read: number) => void): StoreFile {
     let reads = 0;
-    const read: JournalFile['read'] = (bytes, at) => {
+    const read: OpenFile['read'] = (bytes, at) => {
       onRead(reads++);
       return this.file.read(bytes, at);
     };
@@ -99,7 +99,7 @@ function trimmedSource(): Source {
 /** Checks that the copy is a closed store with the right entries, and returns its end. */
 function checkedEnd({ file, shape }: StoreFile): number {
   const positions: number[] = [];
-  const { end, window } = new JournalReader(file, 'copy', shape).scan({
+  const { end, window } = new StoreScanner(file, 'copy', shape).scan({
     begin: () => {},
     entry: (position, from, offset, bytes) => {
       assert.is(from[offset + bytes - 1], position % 256);

@@ -11,13 +11,13 @@ import { randomInt } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { BatchCursor, type BatchVisitor } from './batch-cursor.ts';
-import { type JournalFile, writeFully } from './journal-folder.ts';
-import { damagedError, type JournalContents, JournalReader } from './journal-reader.ts';
-import { StoreReplaced } from './journal-writer.ts';
+import { type OpenFile, writeFully } from './file-system.ts';
 import { segmentsFrom, withoutOriginals } from './segment-list.ts';
+import { StoreReplaced } from './segment-writer.ts';
 import { segmentOffset, segmentsIn } from './segments.ts';
 import { STORE_NAME, type StoreFile } from './store-file.ts';
 import { StoreRewriter } from './store-rewriter.ts';
+import { damagedError, type StoreContents, StoreScanner } from './store-scanner.ts';
 import { encodeShape, ID_END } from './store-shape.ts';
 
 const ATTEMPTS_MAX = 100;
@@ -26,7 +26,7 @@ const REPEATS_MAX = 3;
 
 export interface StoreCopy extends StoreFile {
   /** What the source contained at the moment that the copy shows. */
-  readonly source: JournalContents;
+  readonly source: StoreContents;
 }
 
 /**
@@ -34,7 +34,7 @@ export interface StoreCopy extends StoreFile {
  * the untrimmed contents of every batch that was complete in `source` when the call began. Throws ERR_CORRUPT
  * with the offset in `source`, ERR_TRIMMED if the writers overtake every attempt, and system errors.
  */
-export function copyStore(source: StoreFile, target: JournalFile): StoreCopy {
+export function copyStore(source: StoreFile, target: OpenFile): StoreCopy {
   const shape = { ...source.shape, id: randomInt(ID_END) };
   let [lastFailure, repeats] = ['', 0];
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -42,9 +42,9 @@ export function copyStore(source: StoreFile, target: JournalFile): StoreCopy {
     target.truncate(0);
     writeFully(target, encodeShape(shape), 0);
     const rewriter = new StoreRewriter({ file: withoutSync(target), shape });
-    let contents: JournalContents | undefined;
+    let contents: StoreContents | undefined;
     try {
-      contents = new JournalReader(source.file, STORE_NAME, source.shape).scan();
+      contents = new StoreScanner(source.file, STORE_NAME, source.shape).scan();
       rewriter.begin(contents.end.trimMark);
       if (contents.end.number > 0) copyBatches(cursor, contents, rewriter);
       // The grant window is 0 because the copy has never granted a position beyond its end.
@@ -68,7 +68,7 @@ export function copyStore(source: StoreFile, target: JournalFile): StoreCopy {
 }
 
 /** Throws ERR_CORRUPT if a batch is invalid or missing, for whatever reason. */
-function copyBatches(cursor: BatchCursor, { end }: JournalContents, rewriter: StoreRewriter): void {
+function copyBatches(cursor: BatchCursor, { end }: StoreContents, rewriter: StoreRewriter): void {
   const started = withoutOriginals(cursor.segments.read());
   const [oldest] = segmentsFrom(
     started.filter(({ number }) => number <= end.number),
@@ -113,7 +113,7 @@ function firstChecksums({ file, shape: { segmentBytes } }: StoreFile): string {
 }
 
 /** Syncing each batch of the copy would give the writers more time to overtake it. */
-function withoutSync(file: JournalFile): JournalFile {
+function withoutSync(file: OpenFile): OpenFile {
   return {
     size: () => file.size(),
     read: (bytes, at) => file.read(bytes, at),

@@ -5,7 +5,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import type { DirectoryUse } from './directory-holder.ts';
 import { type DirectoryLock, lockDirectory, noSpaceError } from './directory-lock.ts';
 import { DiskFolder, makeFolder } from './disk-folder.ts';
-import { isFull } from './journal-folder.ts';
+import { isFull } from './file-system.ts';
 import { loadLocks } from './lock-addon.ts';
 import { STORE_NAME } from './store-file.ts';
 

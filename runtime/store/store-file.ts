@@ -1,7 +1,7 @@
 /** Creates and opens the single file of a store. A new file is built under NEW_NAME and then renamed. */
 import type { Ownership } from './file-ownership.ts';
-import type { JournalFile, JournalFolder } from './journal-folder.ts';
-import { writeFully } from './journal-folder.ts';
+import type { Folder, OpenFile } from './file-system.ts';
+import { writeFully } from './file-system.ts';
 import { SEGMENTS_MIN, writeZeros } from './segments.ts';
 import { encodeShape, readHeader, SHAPE_BYTES, type StoreShape } from './store-shape.ts';
 
@@ -9,12 +9,12 @@ export const STORE_NAME = 'log';
 export const NEW_NAME = 'log.new';
 
 export interface StoreFile {
-  readonly file: JournalFile;
+  readonly file: OpenFile;
   readonly shape: StoreShape;
 }
 
 /** Opens the store, or returns undefined if the folder has none. Throws ERR_CORRUPT or ERR_UNSUPPORTED. */
-export function openStore(folder: JournalFolder): StoreFile | undefined {
+export function openStore(folder: Folder): StoreFile | undefined {
   const file = folder.open(STORE_NAME);
   if (file === undefined) return undefined;
   return cleanUpOnError(file, undefined, () => {
@@ -27,7 +27,7 @@ export function openStore(folder: JournalFolder): StoreFile | undefined {
 
 /** Creates an empty store under the temporary name. openStore() does not see it until installStore(). */
 export function createTemporaryStore(
-  folder: JournalFolder,
+  folder: Folder,
   shape: StoreShape,
   ownership?: Ownership,
 ): StoreFile {
@@ -41,12 +41,12 @@ export function createTemporaryStore(
 }
 
 /** Renames the new store into place, replacing any existing store. Call it AFTER syncing its contents. */
-export function installStore(folder: JournalFolder): void {
+export function installStore(folder: Folder): void {
   folder.rename(NEW_NAME, STORE_NAME);
   folder.sync();
 }
 
-export function removeTemporaryStore(folder: JournalFolder): void {
+export function removeTemporaryStore(folder: Folder): void {
   folder.remove(NEW_NAME);
 }
 
@@ -54,7 +54,7 @@ export function removeTemporaryStore(folder: JournalFolder): void {
  * Runs `use`. If it throws, closes the file. If `folder` is given, also removes the unfinished store, which
  * may have filled the disk.
  */
-function cleanUpOnError<T>(file: JournalFile, folder: JournalFolder | undefined, use: () => T): T {
+function cleanUpOnError<T>(file: OpenFile, folder: Folder | undefined, use: () => T): T {
   try {
     return use();
   } catch (error) {

@@ -2,15 +2,15 @@
 import type { Absent } from './batch.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { Mark, writeMark } from './header-marks.ts';
-import type { JournalContents, JournalVisitor } from './journal-reader.ts';
-import { EMPTY, JournalWriter } from './journal-writer.ts';
 import { FIRST_BATCH_BYTES } from './log-batches.ts';
+import { EMPTY, SegmentWriter } from './segment-writer.ts';
 import type { StoreFile } from './store-file.ts';
+import type { StoreContents, StoreVisitor } from './store-scanner.ts';
 
-export class StoreRewriter implements JournalVisitor {
+export class StoreRewriter implements StoreVisitor {
   readonly #to: StoreFile;
   readonly #batch: BatchWriter;
-  #writer: JournalWriter | undefined;
+  #writer: SegmentWriter | undefined;
   #trimMark = 0;
   #hasNoTrims = true;
   /** Whether the current batch is the first of its segment. */
@@ -46,7 +46,7 @@ export class StoreRewriter implements JournalVisitor {
   }
 
   /** Writes the final batch, and the durable mark without a sync. Call it AFTER the last record. */
-  end({ end, threads, window }: JournalContents): void {
+  end({ end, threads, window }: StoreContents): void {
     const writer = this.#writerAt(end.mark);
     this.#write(writer, { threads, window });
     writeMark(this.#to.file, Mark.DURABLE, writer.end.number);
@@ -61,17 +61,17 @@ export class StoreRewriter implements JournalVisitor {
     add();
   }
 
-  #writerAt(position: number): JournalWriter {
+  #writerAt(position: number): SegmentWriter {
     if (this.#writer === undefined) {
       const { file, shape } = this.#to;
       const end = { ...EMPTY, mark: position, trimMark: this.#trimMark };
-      this.#writer = new JournalWriter(file, shape, end);
+      this.#writer = new SegmentWriter(file, shape, end);
       this.#beginBatch(this.#writer.capacityFor(0));
     }
     return this.#writer;
   }
 
-  #write(writer: JournalWriter, head = { threads: 0, window: 0 }): void {
+  #write(writer: SegmentWriter, head = { threads: 0, window: 0 }): void {
     writer.write(this.#batch, { trimMark: this.#trimMark, hasNoTrims: this.#hasNoTrims, ...head });
     this.#beginBatch(writer.capacityFor(0));
   }

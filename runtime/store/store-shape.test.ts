@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
-import type { JournalFile } from './journal-folder.ts';
+import type { OpenFile } from './file-system.ts';
 import { STORE_NAME } from './store-file.ts';
 import { encodeShape, FORMAT, readHeader, upgradeFormat } from './store-shape.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
@@ -27,8 +27,8 @@ function diskWith(header: Uint8Array): SimulatedDisk {
   return disk;
 }
 
-function fileOn(disk: SimulatedDisk): JournalFile {
-  return disk.open(STORE_NAME) as JournalFile;
+function fileOn(disk: SimulatedDisk): OpenFile {
+  return disk.open(STORE_NAME) as OpenFile;
 }
 
 /** Checks that the store opens and that the next upgrade completes. */

@@ -19,8 +19,8 @@ import { footprintMax, type LogSizes, limitOf, nominalBytes } from '../../actors
 import { TangoError } from '../../common/tango-error.ts';
 import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
+import { type OpenFile, writeFully } from './file-system.ts';
 import { eraseMarks } from './header-marks.ts';
-import { type JournalFile, writeFully } from './journal-folder.ts';
 import { damagedError, RECOVER_REMEDY } from './store-damage.ts';
 
 /** The format that this version writes. It reads all earlier formats as well. */
@@ -109,7 +109,7 @@ export function encodeShape(shape: StoreShape): Uint8Array {
 }
 
 /** Reads the header. Throws ERR_UNSUPPORTED for a later format, ERR_CORRUPT for a foreign or damaged file. */
-export function readHeader(file: Pick<JournalFile, 'read'>, name: string): StoreHeader {
+export function readHeader(file: Pick<OpenFile, 'read'>, name: string): StoreHeader {
   const block = Buffer.alloc(SHAPE_BYTES);
   const bytes = file.read(block, 0);
   eraseMarks(block);
@@ -134,7 +134,7 @@ export function readHeader(file: Pick<JournalFile, 'read'>, name: string): Store
  * of the first sector and needs no free space. The write is repeated even if the format is current, because
  * after a failed sync or a killed process the number may exist only in the page cache.
  */
-export function upgradeFormat(file: JournalFile): void {
+export function upgradeFormat(file: OpenFile): void {
   const block = Buffer.alloc(SHAPE_BYTES);
   file.read(block, 0);
   eraseMarks(block);

@@ -1,5 +1,5 @@
 /** Reads a file with unreadable blocks, such as bad sectors or blocks that fail a file system's checksum. */
-import type { ReadableFile } from './journal-folder.ts';
+import type { ReadableFile } from './file-system.ts';
 
 /** The unit in which disks and file systems fail. */
 const BLOCK_BYTES = 4096;

@@ -11,8 +11,8 @@ import { assert } from '../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { dropFromUnits } from '../log/chain.ts';
 import type { LogAccess } from '../log/log-access.ts';
-import type { JournalContents } from './journal-reader.ts';
 import type { StoreFile } from './store-file.ts';
+import type { StoreContents } from './store-scanner.ts';
 
 /** How many of the newest bytes stay in memory, so that slightly lagging threads need not read the file. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
@@ -29,7 +29,7 @@ const PARTS_PER_SEGMENT = 8;
 export function openWindow(
   memory: LogMemory,
   { file, shape }: StoreFile,
-  contents: JournalContents,
+  contents: StoreContents,
   junk: number,
 ): void {
   const { sequencer, sharedFile, layoutStore, threads } = memory;
@@ -59,7 +59,7 @@ export function openWindow(
  * Estimates the log's usage without reading entries, by assuming that all entries of a segment have the same
  * size.
  */
-function countBytes({ usage }: LogMemory, { end, recordBytes }: JournalContents): void {
+function countBytes({ usage }: LogMemory, { end, recordBytes }: StoreContents): void {
   for (const [i, { first }] of end.segments.entries()) {
     const positions = (end.segments[i + 1]?.first ?? end.mark) - first;
     for (let part = 1; part <= PARTS_PER_SEGMENT; part++) {

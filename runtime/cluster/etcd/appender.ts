@@ -29,7 +29,7 @@ interface SendResult {
 
 export class Appender {
   readonly #client: EtcdClient;
-  readonly #follower: EtcdWatcher;
+  readonly #watcher: EtcdWatcher;
   readonly #membership: Membership;
   /**
    * Identifies this appender in batch keys. It is random because a counter in etcd would repeat after
@@ -39,9 +39,9 @@ export class Appender {
   /** The number of batches that this appender has started to append. */
   #batchCount = 0;
 
-  constructor(client: EtcdClient, follower: EtcdWatcher, membership: Membership) {
+  constructor(client: EtcdClient, watcher: EtcdWatcher, membership: Membership) {
     this.#client = client;
-    this.#follower = follower;
+    this.#watcher = watcher;
     this.#membership = membership;
   }
 
@@ -57,12 +57,12 @@ export class Appender {
         else reject(result);
       };
       const append = { own, end, isSettled: false, mayBeSkipped: false };
-      this.#follower.expected.set(key, append);
+      this.#watcher.expected.set(key, append);
       this.#sendUntilSeen(key, bytes, append).catch((error: Error) => {
         if (append.isSettled) return;
         const isKnown = error instanceof EtcdFailure;
         const failure = isKnown ? error : new EtcdFailure('unsent', error.message, error);
-        if (failure.outcome !== 'unknown') this.#follower.expected.delete(key);
+        if (failure.outcome !== 'unknown') this.#watcher.expected.delete(key);
         end(failure);
       });
     });
@@ -89,7 +89,7 @@ export class Appender {
         if (mark === undefined) throw failure;
         return { mark, liveRevision: expectedLiveRevision };
       });
-      await this.#follower.reach(mark, leftMs()).catch(throwUnknownOutcome);
+      await this.#watcher.reach(mark, leftMs()).catch(throwUnknownOutcome);
       if (append.isSettled) return;
       if (liveRevision !== expectedLiveRevision) {
         this.#membership.reportExpired(expectedLiveRevision);
@@ -112,7 +112,7 @@ export class Appender {
     );
     return keys.length === 0
       ? undefined
-      : this.#follower.readMark({ timeoutMs }).catch(throwUnknownOutcome);
+      : this.#watcher.readMark({ timeoutMs }).catch(throwUnknownOutcome);
   }
 
   /**
@@ -128,13 +128,13 @@ export class Appender {
     const { keys } = this.#client;
     const { base, head } = keys;
     const live = keys.live(this.#membership.process);
-    const { modRevision } = this.#follower.base;
+    const { modRevision } = this.#watcher.base;
     const compare = [
       { target: Target.CREATE, key, createRevision: 0 },
-      ...this.#follower.guards,
+      ...this.#watcher.guards,
       { target: Target.CREATE, key: live, createRevision: expectedLiveRevision },
     ];
-    // `head` is put first, so that followers learn the batch's number before they receive the batch.
+    // `head` is put first, so that watchers learn the batch's number before they receive the batch.
     const success = [{ put: { key: head } }, { put: { key, value } }, { range: { key: head } }];
     const failure = [head, base, live, key].map((name) => ({
       range: { key: name, keysOnly: true },
@@ -143,20 +143,20 @@ export class Appender {
     const { succeeded, revision, found } = await this.#client.transact(request, { timeoutMs });
     if (succeeded) {
       const number = found[2]!.version;
-      this.#follower.appended(key, revision, number, value);
+      this.#watcher.appended(key, revision, number, value);
       return { mark: { batches: number, baseRevision: 0 }, liveRevision: expectedLiveRevision };
     }
     const [storedHead, storedBase, storedLive, storedBatch] = found;
     if (storedBase === undefined) throw new EtcdFailure('refused', 'the log was deleted from etcd');
     const liveRevision = storedLive?.createRevision ?? 0;
     // If the batch is not stored, the `live` key is unchanged and there was no new trim, then etcd lacks the
-    // base or the last batch that the follower saw: it was restored.
+    // base or the last batch that the watcher saw: it was restored.
     if (
       storedBatch === undefined &&
       liveRevision === expectedLiveRevision &&
       storedBase.modRevision <= modRevision
     ) {
-      const cause = this.#follower.divergedError();
+      const cause = this.#watcher.divergedError();
       throw new EtcdFailure('refused', cause.message, cause);
     }
     return {

@@ -149,7 +149,7 @@ export async function continuesFrom(client: EtcdClient, seen: SeenLog): Promise<
   // readLinearizable().
   const failure = [{ delete: { key: keys.copy } }];
   const { found } = await client.transact({ success, failure }, { keepsAlive: false });
-  // Return true for a deleted log, because the follower reports that case with a more specific error.
+  // Return true for a deleted log, because the watcher reports that case with a more specific error.
   if (found[0] === undefined) return true;
   const base = baseOf(found[0]);
   if (base.modRevision < seen.base.modRevision) return false;
@@ -190,7 +190,7 @@ export async function readLinearizable(
 }
 
 /**
- * A mark: the end of the log in etcd at one moment. A follower that has reached it has seen all earlier
+ * A mark: the end of the log in etcd at one moment. A watcher that has reached it has seen all earlier
  * batches and trims.
  */
 export interface LogEnd {
@@ -206,7 +206,7 @@ export async function readMark(client: EtcdClient, options: RequestOptions): Pro
   const kvs = await readLinearizable(client, range, options);
   const head = kvs.find(({ key }) => key === keys.head);
   const base = kvs.find(({ key }) => key === keys.base);
-  // If the log has been deleted, `baseRevision` is Infinity, so the follower never reaches the mark. It
+  // If the log has been deleted, `baseRevision` is Infinity, so the watcher never reaches the mark. It
   // reports the deletion instead.
   return {
     batches: head?.version ?? 0,

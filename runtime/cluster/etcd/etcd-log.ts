@@ -125,7 +125,7 @@ class EtcdLog implements ClusterLog {
   readonly batchBytesMax = BATCH_BYTES_MAX;
   readonly #client: EtcdClient;
   readonly #membership: Membership;
-  readonly #follower: EtcdWatcher;
+  readonly #watcher: EtcdWatcher;
   readonly #appender: Appender;
   readonly #trimmer: Trimmer;
   readonly #marks: SharedRead<LogEnd>;
@@ -137,33 +137,33 @@ class EtcdLog implements ClusterLog {
     this.process = membership.process;
     this.#client = client;
     this.#membership = membership;
-    this.#follower = new EtcdWatcher(client, {
+    this.#watcher = new EtcdWatcher(client, {
       onProcesses: (alive, revision) => membership.onProcesses(alive, revision),
       ended: () => void this.close(),
     });
-    this.#appender = new Appender(client, this.#follower, membership);
-    this.#trimmer = new Trimmer(client, this.#follower);
-    this.#marks = new SharedRead(() => this.#follower.readMark({}), client.timeoutMs);
+    this.#appender = new Appender(client, this.#watcher, membership);
+    this.#trimmer = new Trimmer(client, this.#watcher);
+    this.#marks = new SharedRead(() => this.#watcher.readMark({}), client.timeoutMs);
   }
 
   follow(listener: ClusterListener, from: Position = 0): Promise<Position> {
     this.#membership.start({
       aliveUntil: (untilMs) => listener.aliveUntil(untilMs),
       waitForLastChanges: async () => {
-        const mark = await this.#follower.readMark({ keepsAlive: false });
-        await this.#follower.reach(mark, this.#client.timeoutMs, false);
+        const mark = await this.#watcher.readMark({ keepsAlive: false });
+        await this.#watcher.reach(mark, this.#client.timeoutMs, false);
       },
       leaseExpired: () => {
         // Every successful append of this process has been delivered, unless it was trimmed first
         // (`mayBeSkipped`). The remaining appends can no longer take effect.
-        const { expected } = this.#follower;
+        const { expected } = this.#watcher;
         for (const append of expected.values())
           append.end(leaseExpiredFailure(append.mayBeSkipped));
         expected.clear();
         listener.leaseExpired();
       },
     });
-    this.#follower.start(listener, from);
+    this.#watcher.start(listener, from);
     return this.sync();
   }
 
@@ -177,20 +177,20 @@ class EtcdLog implements ClusterLog {
 
   async sync(): Promise<Position> {
     await this.#call(async () => this.#reach(await this.#marks.read()));
-    return this.#follower.position;
+    return this.#watcher.position;
   }
 
   /**
-   * Waits until the follower has reached the mark. Times out only if the follower makes no progress for a
+   * Waits until the watcher has reached the mark. Times out only if the watcher makes no progress for a
    * whole timeout, so there is no limit on the total time to read a long log.
    */
   async #reach(mark: LogEnd): Promise<void> {
     for (;;) {
-      const { position } = this.#follower;
+      const { position } = this.#watcher;
       try {
-        return await this.#follower.reach(mark, this.#client.timeoutMs);
+        return await this.#watcher.reach(mark, this.#client.timeoutMs);
       } catch (error) {
-        if (!(error instanceof EtcdFailure) || this.#follower.position === position) throw error;
+        if (!(error instanceof EtcdFailure) || this.#watcher.position === position) throw error;
       }
     }
   }
@@ -211,7 +211,7 @@ class EtcdLog implements ClusterLog {
   async #close(): Promise<void> {
     await Promise.race([Promise.allSettled(this.#appends), this.#client.pause(CLOSE_MS, true)]);
     await this.#membership.leave(closedError());
-    this.#follower.stop(closedError());
+    this.#watcher.stop(closedError());
     this.#client.close();
   }
 

@@ -1,10 +1,10 @@
 /**
- * Delivers the log in etcd to a ClusterListener. The follower reads the existing keys and then watches for
+ * Delivers the log in etcd to a ClusterListener. The watcher reads the existing keys and then watches for
  * changes. It reads the keys again whenever the watch ends or may have missed an event.
  *
  * An etcd watch can skip events silently: before 3.4.31 and 3.5.13, a slow watch did so if its next
  * revision was compacted (etcd issue 17529). One missing batch would shift all later positions. Each append
- * therefore also puts the key `head`. Its version counts the batches, so the follower can detect a gap.
+ * therefore also puts the key `head`. Its version counts the batches, so the watcher can detect a gap.
  */
 import { Conditions } from '../../../actors/conditions.ts';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -58,11 +58,11 @@ interface Observer {
 }
 
 /**
- * If a caller is waiting for data that etcd has, and the watch is silent for this long, the follower
+ * If a caller is waiting for data that etcd has, and the watch is silent for this long, the watcher
  * switches to another member.
  */
 const STALL_MS = 500;
-/** After this long without an event, the follower checks that the watch has not missed anything. */
+/** After this long without an event, the watcher checks that the watch has not missed anything. */
 const QUIET_MS = 5000;
 /** The pause before the watch is restarted. It doubles while restarts deliver no event. */
 const PAUSE_MS = 20;
@@ -71,7 +71,7 @@ const PAUSE_MS_MAX = 2000;
 const NO_BASE: KnownBase = { ...FIRST_BASE, modRevision: 0, createRevision: 0 };
 
 /**
- * Makes the follower read the keys again: the watch skipped an event, or a batch was trimmed during a read.
+ * Makes the watcher read the keys again: the watch skipped an event, or a batch was trimmed during a read.
  */
 class MissedEvents extends Error {}
 
@@ -116,7 +116,7 @@ export class EtcdWatcher {
 
   /**
    * The comparisons that guard every append and trim. They fail if the log has been trimmed since the
-   * follower last saw its base, or if etcd was restored to a different history.
+   * watcher last saw its base, or if etcd was restored to a different history.
    */
   get guards(): Comparison[] {
     const { base: key } = this.#client.keys;
@@ -167,7 +167,7 @@ export class EtcdWatcher {
    * Reports that this process has appended batch number `number`. If all earlier batches have been
    * delivered, the batch is delivered at once, because the response arrives sooner than the watch event.
    * The event is later recognized by its revision, and ignored. The batch may overtake an earlier trim or
-   * deletion event, which is harmless. If there is no watch, the follower is reading the keys, and that
+   * deletion event, which is harmless. If there is no watch, the watcher is reading the keys, and that
    * read delivers the batch.
    */
   appended(key: string, revision: number, number: number, bytes: Uint8Array): void {
@@ -193,7 +193,7 @@ export class EtcdWatcher {
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof TangoError) return this.#end(error);
-        // Any other error is a bug in the follower or in the listener.
+        // Any other error is a bug in the watcher or in the listener.
         if (!(error instanceof MissedEvents || error instanceof EtcdFailure)) throw error;
       }
       if (this.#lastEventMs > sinceMs) failures = 0;
@@ -254,7 +254,7 @@ export class EtcdWatcher {
     }
   }
 
-  /** Watches the log's keys. Resolves if the follower cancels the watch, and rejects if it ends otherwise. */
+  /** Watches the log's keys. Resolves if the watcher cancels the watch, and rejects if it ends otherwise. */
   #watch(startRevision: number): Promise<void> {
     return new Promise((resolve, reject) => {
       let stream: GrpcStream | undefined;

@@ -48,7 +48,7 @@ export async function upgradeFormat(
 
 /**
  * Returns the operations that replace the base. Because a watch can miss events (see etcd-watcher.ts), the
- * upgrade also counts as a trimmed batch. A follower that has missed it finds a gap before the next batch,
+ * upgrade also counts as a trimmed batch. A watcher that has missed it finds a gap before the next batch,
  * and reads the keys again.
  */
 function baseOperations({ keys }: EtcdClient, { key, value }: KeyValue) {

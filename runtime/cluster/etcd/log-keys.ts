@@ -74,7 +74,7 @@ export class LogKeys {
   readonly baseOfFormat1: string;
   /** Every key under the prefix. */
   readonly all: KeyRange;
-  /** The keys that the follower watches. */
+  /** The keys that the watcher watches. */
   readonly watched: KeyRange;
   readonly batches: KeyRange;
   readonly liveKeys: KeyRange;

@@ -3,8 +3,8 @@
  * which is tied to an etcd lease. Membership renews the lease. If the lease expires anyway, the process
  * rejoins by creating the key again, under the same process number.
  *
- * In this file, an incarnation is the period from one creation of the key to its deletion. It is identified
- * by the key's creation revision, `liveRevision`, and is unrelated to the incarnation of a thread.
+ * A *registration* is the period from one creation of the key to its deletion. It is identified by the key's
+ * creation revision, `liveRevision`.
  */
 import { randomInt } from 'node:crypto';
 import { Conditions } from '../../../actors/conditions.ts';
@@ -24,11 +24,11 @@ interface MemberListener {
   /** Called with the earliest monotonicMs() time at which the lease can expire, after each renewal. */
   aliveUntil(untilMs: number): void;
   /**
-   * Called once the expired incarnation can make no more changes. Resolves when all its changes have been
+   * Called once the expired registration can make no more changes. Resolves when all its changes have been
    * seen.
    */
   waitForLastChanges(): Promise<void>;
-  /** Called after waitForLastChanges(). Everything that follows belongs to the next incarnation. */
+  /** Called after waitForLastChanges(). Everything that follows belongs to the next registration. */
   leaseExpired(): void;
 }
 
@@ -39,14 +39,14 @@ export class Membership {
   readonly #changes = new Conditions();
   #hasLeft = false;
   /**
-   * The lease of the current incarnation. Between incarnations, it is the expired lease until a new lease
+   * The lease of the current registration. Between registrations, it is the expired lease until a new lease
    * is granted.
    */
   #lease: Lease;
-  /** The revision at which the current or most recent incarnation began. */
+  /** The revision at which the current or most recent registration began. */
   #liveRevision: number;
   #hasExpired = false;
-  /** True between incarnations, once the listener has been notified that the last one has ended. */
+  /** True between registrations, once the listener has been notified that the last one has ended. */
   #isRejoining = false;
   #listener!: MemberListener;
 
@@ -65,7 +65,7 @@ export class Membership {
   }
 
   /**
-   * Takes over the lease of a process number, or starts a new incarnation if that lease has expired.
+   * Takes over the lease of a process number, or starts a new registration if that lease has expired.
    *
    * @param process A number from reserveProcessNumber(), which may have run in another thread.
    */
@@ -77,7 +77,7 @@ export class Membership {
       return new Membership(client, leaseMs, process, renewed, known!.createRevision);
     }
     const lease = await grantLease(client, leaseMs);
-    const liveRevision = await beginIncarnation(client, process, lease.id);
+    const liveRevision = await register(client, process, lease.id);
     return new Membership(client, leaseMs, process, lease, liveRevision);
   }
 
@@ -88,7 +88,7 @@ export class Membership {
   }
 
   /**
-   * Returns the revision at which the current incarnation began. Between incarnations, waits for the next
+   * Returns the revision at which the current registration began. Between registrations, waits for the next
    * one.
    */
   async liveRevision(timeoutMs: number, keepsAlive = true): Promise<number> {
@@ -119,7 +119,7 @@ export class Membership {
       this.reportExpired(this.#liveRevision);
   }
 
-  /** Makes the process rejoin, unless the incarnation that began at `liveRevision` is already replaced. */
+  /** Makes the process rejoin, unless the registration that began at `liveRevision` is already replaced. */
   reportExpired(liveRevision: number): void {
     if (liveRevision !== this.#liveRevision) return;
     this.#hasExpired = true;
@@ -145,7 +145,7 @@ export class Membership {
         if (!this.#hasExpired) await this.#renew();
         if (this.#hasExpired && !this.#hasLeft) await this.#rejoin();
       } catch (error) {
-        // The follower reports a failure of the log itself.
+        // The watcher reports a failure of the log itself.
         if (this.#hasLeft || error instanceof TangoError) return;
         if (!(error instanceof EtcdFailure)) throw error;
         // etcd may be unreachable for hours, so retries are unlimited.
@@ -174,12 +174,7 @@ export class Membership {
     // Reuse the lease across attempts: an earlier attempt whose response was lost may have created the key.
     this.#lease = await renewOrGrantLease(this.#client, this.#lease.id, this.#leaseMs, BACKGROUND);
     if (this.#hasLeft) return;
-    const liveRevision = await beginIncarnation(
-      this.#client,
-      this.process,
-      this.#lease.id,
-      BACKGROUND,
-    );
+    const liveRevision = await register(this.#client, this.process, this.#lease.id, BACKGROUND);
     // leave() has revoked the lease in the meantime, which also deletes the key.
     if (this.#hasLeft) return;
     this.#liveRevision = liveRevision;
@@ -189,7 +184,7 @@ export class Membership {
   }
 }
 
-async function beginIncarnation(
+async function register(
   client: EtcdClient,
   process: number,
   lease: number,

@@ -12,14 +12,14 @@ import { encodeBase } from './log-keys.ts';
 
 export class Trimmer {
   readonly #client: EtcdClient;
-  readonly #follower: EtcdWatcher;
+  readonly #watcher: EtcdWatcher;
   /** The most recent trim. Trims run one at a time. */
   #last: Promise<void> = Promise.resolve();
   #hasWarned = false;
 
-  constructor(client: EtcdClient, follower: EtcdWatcher) {
+  constructor(client: EtcdClient, watcher: EtcdWatcher) {
     this.#client = client;
-    this.#follower = follower;
+    this.#watcher = watcher;
   }
 
   trim(position: Position): Promise<void> {
@@ -29,7 +29,7 @@ export class Trimmer {
   }
 
   async #trim(position: Position): Promise<void> {
-    const { modRevision: previousTrimRevision } = this.#follower.base;
+    const { modRevision: previousTrimRevision } = this.#watcher.base;
     let hasAdvanced = false;
     while (!hasAdvanced) {
       const last = this.#lastBelow(position);
@@ -43,23 +43,23 @@ export class Trimmer {
   /** Returns the last untrimmed batch that lies entirely below `position`. */
   #lastBelow(position: Position): BatchLocation | undefined {
     let last: BatchLocation | undefined;
-    for (const location of this.#follower.locations.values()) {
+    for (const location of this.#watcher.locations.values()) {
       if (location.end > position) break;
       last = location;
     }
-    return last !== undefined && last.number > this.#follower.base.batches ? last : undefined;
+    return last !== undefined && last.number > this.#watcher.base.batches ? last : undefined;
   }
 
   /**
-   * Advances the base past the batch, and waits until the follower has seen the new base. Returns false if
+   * Advances the base past the batch, and waits until the watcher has seen the new base. Returns false if
    * another process has changed the base first.
    */
   async #advanceBase({ revision, end, number }: BatchLocation): Promise<boolean> {
     const { base: key } = this.#client.keys;
     const value = encodeBase({ revision, position: end, batches: number });
-    const { modRevision } = this.#follower.base;
+    const { modRevision } = this.#watcher.base;
     const response = await this.#client.transact({
-      compare: this.#follower.guards,
+      compare: this.#watcher.guards,
       success: [{ put: { key, value } }],
       failure: [{ range: { key } }],
     });
@@ -68,15 +68,15 @@ export class Trimmer {
       throw new EtcdFailure('refused', 'the log was deleted from etcd');
     }
     if (!response.succeeded && found!.modRevision <= modRevision)
-      throw this.#follower.divergedError();
+      throw this.#watcher.divergedError();
     const base = response.succeeded ? response.revision : found!.modRevision;
-    await this.#follower.reach({ batches: 0, baseRevision: base }, this.#client.timeoutMs);
+    await this.#watcher.reach({ batches: 0, baseRevision: base }, this.#client.timeoutMs);
     // If the value matches, an earlier attempt succeeded and its response was lost.
     return response.succeeded || value.equals(found!.value);
   }
 
   async #deleteTrimmed(): Promise<void> {
-    const { locations, base, guards: compare } = this.#follower;
+    const { locations, base, guards: compare } = this.#watcher;
     const keys: string[] = [];
     for (const [key, { number }] of locations) if (number <= base.batches) keys.push(key);
     for (let i = 0; i < keys.length; i += OPERATIONS_MAX) {

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { DiskFolder } from '../disk-folder.ts';
-import { type JournalFile, type JournalFolder, writeFully } from '../journal-folder.ts';
+import { type Folder, type OpenFile, writeFully } from '../file-system.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 
 const SECTOR = 512;
@@ -43,13 +43,13 @@ function listingsOf(disks: Iterable<SimulatedDisk>): string[] {
   return [...new Set(Array.from(disks, (disk) => listing(disk)))].sort();
 }
 
-function diskWith(letters: string): { disk: SimulatedDisk; file: JournalFile } {
+function diskWith(letters: string): { disk: SimulatedDisk; file: OpenFile } {
   const disk = new SimulatedDisk();
   disk.put('log', sectors(letters));
   return { disk, file: opened(disk) };
 }
 
-function opened(folder: JournalFolder): JournalFile {
+function opened(folder: Folder): OpenFile {
   const file = folder.open('log');
   assert.ok(file);
   return file;
@@ -67,11 +67,11 @@ function codeOf(call: () => unknown): string | undefined {
 simulated('behaves like a real folder', () => {
   const path = mkdtempSync(join(tmpdir(), 'tangolog-disk-'));
   const random = new Random(1);
-  const folders: JournalFolder[] = [new DiskFolder(path), new SimulatedDisk()];
+  const folders: Folder[] = [new DiskFolder(path), new SimulatedDisk()];
   const names = ['a', 'b', 'c'];
   const seen = new Set<string>();
   /** Makes the same call on both folders and compares the results. */
-  const both = (what: string, call: (folder: JournalFolder) => unknown): void => {
+  const both = (what: string, call: (folder: Folder) => unknown): void => {
     const [real, other] = folders.map((folder) => {
       let result: unknown;
       const code = codeOf(() => {
@@ -82,7 +82,7 @@ simulated('behaves like a real folder', () => {
     assert.equal(other, real, what);
     seen.add(`${what} ${typeof real}`);
   };
-  const inFile = (name: string, use: (file: JournalFile) => unknown) => (folder: JournalFolder) => {
+  const inFile = (name: string, use: (file: OpenFile) => unknown) => (folder: Folder) => {
     const file = folder.open(name);
     const result = file && use(file);
     file?.close();
@@ -92,7 +92,7 @@ simulated('behaves like a real folder', () => {
     const [name, to] = [random.pick(names), random.pick(names)];
     const at = random.below(3000);
     const bytes = new Uint8Array(random.below(2000)).fill(i);
-    const calls: Record<string, (folder: JournalFolder) => unknown> = {
+    const calls: Record<string, (folder: Folder) => unknown> = {
       create: (folder) => folder.create(name).close(),
       rename: (folder) => folder.rename(name, to),
       remove: (folder) => folder.remove(name),

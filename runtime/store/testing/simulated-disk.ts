@@ -1,5 +1,5 @@
 /**
- * An in-memory JournalFolder for tests. It simulates power loss, failing calls and damaged files.
+ * An in-memory Folder for tests. It simulates power loss, failing calls and damaged files.
  *
  *   const disk = new SimulatedDisk();
  *   disk.calls.fail({ code: 'EIO', call: 3 });  // the third call from now fails
@@ -10,7 +10,7 @@
  */
 import type { Random } from '../../../actors/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import type { JournalFile, JournalFolder } from '../journal-folder.ts';
+import type { Folder, OpenFile } from '../file-system.ts';
 import { DiskCalls } from './disk-calls.ts';
 import { type Choose, FileContents, type SectorBytes } from './file-contents.ts';
 
@@ -26,7 +26,7 @@ interface NameChange {
 /** The probabilities with which unsynced data survives. 0 and 1 are included to make the extremes common. */
 const SHARES = [0, 0.1, 0.5, 0.9, 1];
 
-export class SimulatedDisk implements JournalFolder {
+export class SimulatedDisk implements Folder {
   readonly calls = new DiskCalls();
   readonly #sectorBytes: SectorBytes;
   #synced: Names = new Map();
@@ -38,19 +38,19 @@ export class SimulatedDisk implements JournalFolder {
     this.#sectorBytes = sectorBytes;
   }
 
-  open(name: string): JournalFile | undefined {
+  open(name: string): OpenFile | undefined {
     this.calls.enter('open');
     const contents = this.#names.get(name);
-    return contents && new OpenFile(contents, this.calls);
+    return contents && new SimulatedFile(contents, this.calls);
   }
 
-  create(name: string): JournalFile {
+  create(name: string): OpenFile {
     // The old file is removed even if creating the new one fails.
     if (this.#names.has(name)) this.#change({ name });
     this.calls.enter('create');
     const created = new FileContents(this.#sectorBytes);
     this.#change({ name, created });
-    return new OpenFile(created, this.calls);
+    return new SimulatedFile(created, this.calls);
   }
 
   rename(from: string, to: string): void {
@@ -181,7 +181,7 @@ export class SimulatedDisk implements JournalFolder {
   }
 }
 
-class OpenFile implements JournalFile {
+class SimulatedFile implements OpenFile {
   readonly #contents: FileContents;
   readonly #calls: DiskCalls;
   #isOpen = true;

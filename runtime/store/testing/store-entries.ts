@@ -8,7 +8,7 @@ import {
   STREAM_COUNT_WORD,
   streamHeaderWords,
 } from '../../../shared-memory/entry-layout.ts';
-import type { JournalFolder } from '../journal-folder.ts';
+import type { Folder } from '../file-system.ts';
 import {
   createTemporaryStore,
   installStore,
@@ -64,7 +64,7 @@ function randomPayload(random: Random, length: number, file: Uint8Array): Uint8A
 }
 
 /** Creates an empty store under its final name. */
-export function createStore(folder: JournalFolder, shape: StoreShape): StoreFile {
+export function createStore(folder: Folder, shape: StoreShape): StoreFile {
   const store = createTemporaryStore(folder, shape);
   try {
     installStore(folder);

@@ -7,11 +7,11 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { Absent, BATCH_HEADER_BYTES } from '../batch.ts';
 import { Mark } from '../header-marks.ts';
-import { JournalReader } from '../journal-reader.ts';
-import { EMPTY } from '../journal-writer.ts';
+import { EMPTY } from '../segment-writer.ts';
 import { segmentOffset } from '../segments.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../store-file.ts';
 import { StoreRewriter } from '../store-rewriter.ts';
+import { StoreScanner } from '../store-scanner.ts';
 import { SHAPE_BYTES } from '../store-shape.ts';
 import type { DiskFault } from './disk-calls.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
@@ -125,7 +125,7 @@ faults('a trim record is copied to a larger store even if the segment is nearly 
   });
   const { file } = openStore(disk) as StoreFile;
   const found = new Collected();
-  new JournalReader(file, STORE_NAME, SHAPE).read(found);
+  new StoreScanner(file, STORE_NAME, SHAPE).read(found);
   assert.equal(found.contents, [Absent.TRIMMED]);
 });
 

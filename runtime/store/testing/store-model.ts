@@ -4,7 +4,7 @@
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import { Absent } from '../batch.ts';
-import type { JournalContents, JournalVisitor } from '../journal-reader.ts';
+import type { StoreContents, StoreVisitor } from '../store-scanner.ts';
 
 /** The content of a position: an entry's bytes, or the reason why it has no entry. */
 export type Content = Uint8Array | Absent;
@@ -33,8 +33,8 @@ const NOTHING: Step = {
   window: 0,
 };
 
-/** Collects the records that a JournalReader delivers. */
-export class Collected implements JournalVisitor {
+/** Collects the records that a StoreScanner delivers. */
+export class Collected implements StoreVisitor {
   trimMark = -1;
   first = -1;
   readonly contents: Content[] = [];
@@ -111,7 +111,7 @@ export class StoreModel {
   }
 
   /** Returns the last recovered batch. Throws if data is missing or was never written. */
-  check({ end, threads, window }: JournalContents, found: Collected): Step {
+  check({ end, threads, window }: StoreContents, found: Collected): Step {
     const step = [this.#synced, ...this.#begun].find(({ serial }) => serial === threads);
     assert(step !== undefined, `the last batch is one that may be there: serial=${threads}`);
     const mark = step.first + step.contents.length;

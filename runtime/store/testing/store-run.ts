@@ -7,10 +7,10 @@ import type { Random } from '../../../actors/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { Absent, BATCH_HEADER_BYTES } from '../batch.ts';
 import { BatchWriter } from '../batch-writer.ts';
-import type { JournalFile } from '../journal-folder.ts';
-import { type JournalContents, JournalReader } from '../journal-reader.ts';
-import { JournalWriter } from '../journal-writer.ts';
+import type { OpenFile } from '../file-system.ts';
+import { SegmentWriter } from '../segment-writer.ts';
 import { openStore, STORE_NAME } from '../store-file.ts';
+import { type StoreContents, StoreScanner } from '../store-scanner.ts';
 import type { StoreShape } from '../store-shape.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 import { createStore, randomEntry } from './store-entries.ts';
@@ -33,8 +33,8 @@ export class StoreRun {
   readonly #model: StoreModel;
   readonly #shape: StoreShape;
   readonly #batch: BatchWriter;
-  #file: JournalFile | undefined;
-  #writer: JournalWriter | undefined;
+  #file: OpenFile | undefined;
+  #writer: SegmentWriter | undefined;
 
   constructor(disk: SimulatedDisk, model: StoreModel, shape: StoreShape) {
     this.#disk = disk;
@@ -44,13 +44,13 @@ export class StoreRun {
   }
 
   /** Opens or creates the store. Throws if its contents do not match the model. */
-  open(): JournalContents {
+  open(): StoreContents {
     const { file, shape } = openStore(this.#disk) ?? createStore(this.#disk, this.#shape);
     this.#file = file;
     const found = new Collected();
-    const contents = new JournalReader(file, STORE_NAME, shape).read(found);
+    const contents = new StoreScanner(file, STORE_NAME, shape).read(found);
     this.#model.settle(this.#model.check(contents, found));
-    this.#writer = new JournalWriter(file, shape, contents.end);
+    this.#writer = new SegmentWriter(file, shape, contents.end);
     return contents;
   }
 
@@ -93,7 +93,7 @@ export class StoreRun {
     this.#file?.close();
   }
 
-  get writer(): JournalWriter {
+  get writer(): SegmentWriter {
     assert(this.#writer !== undefined, 'the store is open');
     return this.#writer;
   }

@@ -18,7 +18,7 @@ import { replace } from '../../../simulation/simulated-memory.ts';
 import { beginAppends } from '../../../store/begin-appends.ts';
 import { fillFrom } from '../../../store/disk-store.ts';
 import { FileReader } from '../../../store/file-reader.ts';
-import type { ReadableFile } from '../../../store/journal-folder.ts';
+import type { ReadableFile } from '../../../store/file-system.ts';
 import { openStore } from '../../../store/store-file.ts';
 import type { StoreShape } from '../../../store/store-shape.ts';
 import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';

@@ -3,8 +3,8 @@ import type { Random } from '../../../../actors/simulation/random.ts';
 import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import type { Procedure } from '../../../log/procedure.ts';
-import { JournalReader } from '../../../store/journal-reader.ts';
 import { STORE_NAME } from '../../../store/store-file.ts';
+import { StoreScanner } from '../../../store/store-scanner.ts';
 import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import type { MachineThread, SimulatedMachine } from './simulated-machine.ts';
 import { type ClientThread, type ProcessSetup, SimulatedProcess } from './simulated-process.ts';
@@ -125,8 +125,8 @@ export class MachineRun {
       const own = process.threads[1];
       this.#begin(process, own, function* (operations) {
         yield* operations.append();
-        const { offset, endOffset } = own.gateway.cursor;
-        own.gateway.tryWrite();
+        const { offset, endOffset } = own.file.cursor;
+        own.file.tryWrite();
         yield* operations.append();
         yield* operations.readAll();
         yield* operations.readStream();
@@ -225,7 +225,7 @@ export class MachineRun {
   #windowEnd(): number {
     const file = this.#machine.disk.open(STORE_NAME);
     assert(file !== undefined, 'the store exists');
-    const { end, window } = new JournalReader(file, STORE_NAME, this.#setup.shape).scan();
+    const { end, window } = new StoreScanner(file, STORE_NAME, this.#setup.shape).scan();
     file.close();
     return end.mark + window;
   }

@@ -6,8 +6,8 @@ import { Random } from '../../../../actors/simulation/random.ts';
 import { EntryKind } from '../../../../shared-memory/entry-layout.ts';
 import { StreamReader } from '../../../log/stream-reader.ts';
 import { HeaderMarks, Mark } from '../../../store/header-marks.ts';
-import { JournalReader } from '../../../store/journal-reader.ts';
 import { openStore, STORE_NAME } from '../../../store/store-file.ts';
+import { StoreScanner } from '../../../store/store-scanner.ts';
 import { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import { createStore, smallShape } from '../../../store/testing/store-entries.ts';
 import { SimulatedMachine } from './simulated-machine.ts';
@@ -27,7 +27,7 @@ function newSetup(segmentBytes: number): ProcessSetup {
   return { machine, shape, sizes, processes: new Set() };
 }
 
-/** Opens the store in a new process, whose keeper never runs. */
+/** Opens the store in a new process, whose maintainer never runs. */
 function opened(setup: ProcessSetup): SimulatedProcess {
   const process = new SimulatedProcess(setup, 'process');
   process.open(1);
@@ -39,11 +39,11 @@ for (const way of ['joins', 'recovers']) {
     const setup = newSetup(4096);
     const { machine, shape } = setup;
     const first = opened(setup);
-    const { gateway } = first.threads[1];
+    const { file } = first.threads[1];
     for (let i = 0; i < 6; i++)
-      gateway.tryAppend(new Uint8Array(128).fill(1), [], EntryKind.APPLICATION);
+      file.tryAppend(new Uint8Array(128).fill(1), [], EntryKind.APPLICATION);
     machine.faults.failedSync = 1;
-    gateway.tryWrite();
+    file.tryWrite();
     machine.faults.failedSync = 0;
     if (way === 'recovers') first.kill();
     const durable = opened(setup).memory.sequencer.durableMark();
@@ -51,7 +51,7 @@ for (const way of ['joins', 'recovers']) {
     for (let seed = 1; seed <= 10; seed++) {
       const store = openStore(machine.disk.crashed(new Random(seed)));
       assert.ok(store);
-      assert.is(new JournalReader(store.file, STORE_NAME, shape).scan().end.mark, durable);
+      assert.is(new StoreScanner(store.file, STORE_NAME, shape).scan().end.mark, durable);
     }
   });
 }
@@ -59,13 +59,13 @@ for (const way of ['joins', 'recovers']) {
 regressions("a new thread's sync does not hide a sync that has failed in another process", () => {
   const setup = newSetup(4096);
   const [failing, other] = [opened(setup), opened(setup)];
-  const position = other.threads[1].gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
-  failing.threads[1].gateway.trySync();
+  const position = other.threads[1].file.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+  failing.threads[1].file.trySync();
   setup.machine.faults.failedSync = 1;
-  failing.threads[1].gateway.tryWrite();
+  failing.threads[1].file.tryWrite();
   setup.machine.faults.failedSync = 0;
   other.replaceThread(other.threads[1]);
-  other.threads[1].gateway.tryWrite();
+  other.threads[1].file.tryWrite();
   assert.ok(other.memory.sequencer.durableMark() <= position, 'the lost entry is not durable');
   assert.is(other.memory.sequencer.rejectReason(), DISK_FAILED);
 });
@@ -74,18 +74,18 @@ for (const failing of ['the trimming process', 'a reading process']) {
   regressions(`every process applies a trim whose sync fails in ${failing}`, () => {
     const setup = newSetup(4096);
     const [trimming, reading] = [opened(setup).threads[1], opened(setup).threads[1]];
-    const position = trimming.gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+    const position = trimming.file.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
     const failsInTrim = failing === 'the trimming process';
     let outcome = 'pending';
     setup.machine.faults.failedSync = failsInTrim ? 1 : 0;
-    trimming.client.run(trimming.gateway.trimOne(position), {
+    trimming.client.run(trimming.file.trimOne(position), {
       done: () => (outcome = 'done'),
       failed: (error) => (outcome = `${error}`),
     });
     assert.match(outcome, failsInTrim ? 'the trim may be lost' : 'done');
     setup.machine.faults.failedSync = 1;
-    for (const { client, gateway } of [trimming, reading]) {
-      assert.ok(gateway.trySync());
+    for (const { client, file } of [trimming, reading]) {
+      assert.ok(file.trySync());
       assert.is(contentAt(client, position)[0], TRIMMED);
     }
     assert.is(reading.client.memory.sequencer.rejectReason(), DISK_FAILED);
@@ -93,53 +93,53 @@ for (const failing of ['the trimming process', 'a reading process']) {
 }
 
 for (const finder of ['has read it', 'has not read it']) {
-  regressions(`no process joins over a damaged batch if the keeper ${finder}`, () => {
+  regressions(`no process joins over a damaged batch if the maintainer ${finder}`, () => {
     const setup = newSetup(4096);
-    const [keeper, { gateway }] = opened(setup).threads;
-    gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
-    gateway.tryWrite();
-    if (finder === 'has read it') keeper.gateway.trySync();
-    const { offset, last } = gateway.cursor;
+    const [maintainer, { file }] = opened(setup).threads;
+    file.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+    file.tryWrite();
+    if (finder === 'has read it') maintainer.file.trySync();
+    const { offset, last } = file.cursor;
     setup.machine.disk.open(STORE_NAME)?.write(new Uint8Array(last.bytes), offset);
     assert.not(opened(setup).isOpen, 'a process waits while there is no end mark');
-    keeper.thread.runEvents();
+    maintainer.thread.runEvents();
     assert.throws(() => opened(setup), /the store is damaged/, 'a missing batch is reported');
   });
 }
 
-regressions('the keeper marks only durable batches', () => {
+regressions('the maintainer marks only durable batches', () => {
   const setup = newSetup(4096);
-  const { gateway } = opened(setup).threads[1];
+  const { file } = opened(setup).threads[1];
   const marks = new HeaderMarks(
     setup.machine.fileOf(setup.machine.newThread('test')),
     setup.shape.id,
   );
-  gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
-  gateway.markDurable();
-  assert.is(marks.load().get(Mark.DURABLE), gateway.cursor.last.number - 1);
-  gateway.tryWrite();
-  gateway.markDurable();
-  assert.is(marks.load().get(Mark.DURABLE), gateway.cursor.last.number);
+  file.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+  file.markDurable();
+  assert.is(marks.load().get(Mark.DURABLE), file.cursor.last.number - 1);
+  file.tryWrite();
+  file.markDurable();
+  assert.is(marks.load().get(Mark.DURABLE), file.cursor.last.number);
 });
 
 regressions('a frozen process learns of the trim that has let the file shrink', () => {
   const setup = newSetup(512);
   const [active, frozen] = [opened(setup), opened(setup)];
-  const [{ gateway }, reader] = [active.threads[1], frozen.threads[1]];
-  const { cursor, writer } = gateway;
+  const [{ file }, reader] = [active.threads[1], frozen.threads[1]];
+  const { cursor, writer } = file;
   const appendUntilSegment = (index: number): void => {
     while (cursor.segmentIndex !== index)
-      assert.ok(gateway.tryAppend(new Uint8Array(64), [], EntryKind.APPLICATION) >= 0);
+      assert.ok(file.tryAppend(new Uint8Array(64), [], EntryKind.APPLICATION) >= 0);
   };
   const trim = (trimMark: number): void => {
-    assert.ok(gateway.tryWithLock(() => writer.writeEmpty({ trimMark })));
+    assert.ok(file.tryWithLock(() => writer.writeEmpty({ trimMark })));
     active.memory.sequencer.raiseTrimMark(trimMark);
     active.watch();
   };
   appendUntilSegment(1);
   const firstTrim = cursor.mark;
   appendUntilSegment(6);
-  reader.gateway.trySync();
+  reader.file.trySync();
   reader.client.memory.sequencer.raiseWindowMark(cursor.mark);
   const position = cursor.mark - 1;
   frozen.isFrozen = true;
@@ -148,29 +148,28 @@ regressions('a frozen process learns of the trim that has let the file shrink', 
   // The second trim is then recorded only in the middle of the lowest segment.
   appendUntilSegment(0);
   trim(cursor.mark);
-  for (let isDone = false; !isDone; )
-    assert.ok(gateway.tryWithLock(() => (isDone = writer.shrink())));
+  for (let isDone = false; !isDone; ) assert.ok(file.tryWithLock(() => (isDone = writer.shrink())));
   assert.is(cursor.last.segments, 3);
   assert.is(contentAt(reader.client, position)[0], TRIMMED);
-  assert.ok(reader.gateway.trySync());
+  assert.ok(reader.file.trySync());
   assert.is(reader.client.tail(), cursor.mark);
 });
 
 regressions('a stream has the retained entries that a later process has never seen', () => {
   const setup = newSetup(4096);
   const append = ({ threads }: SimulatedProcess, ...streams: number[]): number =>
-    threads[1].gateway.tryAppend(new Uint8Array(8), streams, EntryKind.APPLICATION);
+    threads[1].file.tryAppend(new Uint8Array(8), streams, EntryKind.APPLICATION);
   const [retaining, trimming] = [opened(setup), opened(setup)];
   const positions = [append(retaining, STREAM), append(retaining, STREAM)];
   const trimMark = append(trimming) + 1;
-  trimming.threads[1].gateway.tryWithLock(() =>
-    trimming.threads[1].gateway.writer.writeEmpty({ trimMark }),
+  trimming.threads[1].file.tryWithLock(() =>
+    trimming.threads[1].file.writer.writeEmpty({ trimMark }),
   );
   const later = opened(setup);
   for (let i = 0; i < later.memory.sizes.backpointers; i++) positions.push(append(later, STREAM));
-  const { client, gateway } = retaining.threads[1];
+  const { client, file } = retaining.threads[1];
   const reader = new StreamReader(client, STREAM, 0);
-  gateway.trySync();
+  file.trySync();
   client.run(reader.sync(), { done: () => {}, failed: (error) => assert.unreachable(`${error}`) });
   const found = reader.takeKnown(Number.POSITIVE_INFINITY);
   assert.equal(found, positions, 'a stream matches a scan');
@@ -187,7 +186,7 @@ function openedOnFullDisk(setup: ProcessSetup, count: number): SimulatedProcess[
 }
 
 function appendIn({ threads }: SimulatedProcess): number {
-  return threads[1].gateway.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
+  return threads[1].file.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
 }
 
 for (const writer of ['the first', 'a later', 'a new']) {
@@ -225,14 +224,14 @@ regressions('a power loss may tear an unsynced batch and spare a later one', () 
   const small = newSetup(4096);
   // The grant window, an eighth of the slots, must not force a sync.
   const setup = { ...small, sizes: { ...small.sizes, slots: 128 } };
-  const { gateway } = opened(setup).threads[1];
+  const { file } = opened(setup).threads[1];
   for (let i = 0; i < 8; i++)
-    gateway.tryAppend(new Uint8Array(128).fill(1), [], EntryKind.APPLICATION);
+    file.tryAppend(new Uint8Array(128).fill(1), [], EntryKind.APPLICATION);
   const ends = new Set<number>();
   for (let seed = 1; seed <= 50; seed++) {
     const store = openStore(setup.machine.disk.crashed(new Random(seed)));
     assert.ok(store);
-    ends.add(new JournalReader(store.file, STORE_NAME, setup.shape).scan().end.mark);
+    ends.add(new StoreScanner(store.file, STORE_NAME, setup.shape).scan().end.mark);
   }
   assert.ok(
     ends.has(0) && ends.has(8) && ends.size > 2,

@@ -14,8 +14,8 @@ import { beginAppends } from '../../../store/begin-appends.ts';
 import { fillFrom } from '../../../store/disk-store.ts';
 import { FileReader } from '../../../store/file-reader.ts';
 import { Mark, writeMark } from '../../../store/header-marks.ts';
-import { JournalReader, type JournalVisitor } from '../../../store/journal-reader.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../../../store/store-file.ts';
+import { StoreScanner, type StoreVisitor } from '../../../store/store-scanner.ts';
 import type { StoreShape } from '../../../store/store-shape.ts';
 import { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import { createStore, smallShape } from '../../../store/testing/store-entries.ts';
@@ -30,7 +30,7 @@ const STEPS_MAX = 400;
 /** How many of the last steps a failure shows. */
 const TRACE_LINES = process.env.SEED === undefined ? 0 : 400;
 /** With a visitor, recovery verifies every segment that is in use. */
-const IGNORES_RECORDS: JournalVisitor = { begin() {}, entry() {}, absent() {}, trimmed() {} };
+const IGNORES_RECORDS: StoreVisitor = { begin() {}, entry() {}, absent() {}, trimmed() {} };
 
 export function simulateSharedStore(seed: number): Marks {
   const simulation = new Seed(new Random(seed).fork('shared store'));
@@ -60,7 +60,7 @@ class Seed implements Recorder {
       ...{ storageUnits: replicas, replicas, actorThreads: 3, attachMax: 3, isKept: true },
       // The grant window is an eighth of the slots. With few chunks, entries often do not fit in memory.
       ...{ slots: random.pick([32, 128]), chunks: random.pick([4, 64]), epochsMax: 64 },
-      // This size only makes the keeper's reserve half a segment, as in a real store.
+      // This size only makes the maintainer's reserve half a segment, as in a real store.
       logBytes: 32 * this.#shape.segmentBytes,
     };
     this.#disk = new SimulatedDisk(random.pick([512, 512, 4096]));
@@ -128,7 +128,7 @@ class Seed implements Recorder {
     // The header of the next batch must be proof enough.
     writeMark(file, Mark.DURABLE, 0);
     try {
-      new JournalReader(file, STORE_NAME, shape).scan(IGNORES_RECORDS);
+      new StoreScanner(file, STORE_NAME, shape).scan(IGNORES_RECORDS);
     } catch (error) {
       if (!(error instanceof TangoError) || error.code !== 'ERR_CORRUPT') throw error;
       return this.mark('damage detected');

@@ -7,7 +7,7 @@
  */
 import type { Random } from '../../../../actors/simulation/random.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
-import type { JournalFile } from '../../../store/journal-folder.ts';
+import type { OpenFile } from '../../../store/file-system.ts';
 import { STORE_NAME } from '../../../store/store-file.ts';
 import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import type { MemberParts } from '../../store-member.ts';
@@ -141,7 +141,7 @@ export class SimulatedMachine {
   }
 
   /** Opens the store's file for `thread`. */
-  fileOf(thread: MachineThread): JournalFile & { growTo(bytes: number): void } {
+  fileOf(thread: MachineThread): OpenFile & { growTo(bytes: number): void } {
     const file = this.disk.open(STORE_NAME);
     assert(file !== undefined, 'the store exists');
     const at = <T>(point: string, call: () => T): T => {
@@ -177,7 +177,7 @@ export class SimulatedMachine {
     };
   }
 
-  #write(thread: MachineThread, file: JournalFile, bytes: Uint8Array, offset: number): number {
+  #write(thread: MachineThread, file: OpenFile, bytes: Uint8Array, offset: number): number {
     const { random, faults, disk } = this;
     const wanted = random.chance(faults.shortWrite) ? 1 + random.below(bytes.length) : bytes.length;
     const end = this.rejectsOverwrites ? 0 : Math.max(this.fileBytesMax, file.size());
@@ -192,7 +192,7 @@ export class SimulatedMachine {
   }
 
   /** As in Linux, each descriptor that is open when a sync fails reports the failure once. */
-  #sync(thread: MachineThread, file: JournalFile): void {
+  #sync(thread: MachineThread, file: OpenFile): void {
     const { hasSyncError } = thread;
     const fails = hasSyncError || this.random.chance(this.faults.failedSync);
     this.recorder.trace(`${thread.name}: ${fails ? 'fails to sync' : 'syncs'}`);

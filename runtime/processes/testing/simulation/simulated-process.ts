@@ -1,6 +1,6 @@
 /**
- * A process of the simulated machine: its own memory, an owner that joins and leaves, a keeper, storage units
- * and clients. All of them run the production code. Only watch() is a model, of process-watch.ts.
+ * A process of the simulated machine: its own memory, an owner that joins and leaves, a maintainer, storage
+ * units and clients. All of them run the production code. Only watch() is a model, of process-watch.ts.
  */
 import type { Actor } from '../../../../actors/actor.ts';
 import { clientActor, hostIndexOf, unitActor } from '../../../../actors/actor-ids.ts';
@@ -24,7 +24,7 @@ import { type GivenSizes, smallLog } from '../../../simulation/small-log.ts';
 import { beginAppends } from '../../../store/begin-appends.ts';
 import { fillFrom } from '../../../store/disk-store.ts';
 import { FileReader } from '../../../store/file-reader.ts';
-import { isFailedSync, isFull } from '../../../store/journal-folder.ts';
+import { isFailedSync, isFull } from '../../../store/file-system.ts';
 import type { StoreShape } from '../../../store/store-shape.ts';
 import { FileMaintainer } from '../../file-maintainer.ts';
 import { SharedFileClient } from '../../shared-file-client.ts';
@@ -45,11 +45,11 @@ export interface ProcessSetup {
   readonly processes: Set<SimulatedProcess>;
 }
 
-/** A thread with a log client: the keeper's thread, or a thread of the application. */
+/** A thread with a log client: the maintainer's thread, or a thread of the application. */
 export interface ClientThread {
   readonly thread: MachineThread;
   readonly client: LogClient;
-  readonly gateway: SharedFileClient;
+  readonly file: SharedFileClient;
   isBusy: boolean;
   /** The position that the thread holds. */
   hold: number | undefined;
@@ -59,7 +59,7 @@ export class SimulatedProcess {
   readonly name: string;
   readonly memory: LogMemory;
   readonly owner: MachineThread;
-  /** The keeper's thread, followed by the application's threads. Empty until the process has joined. */
+  /** The maintainer's thread, followed by the application's threads. Empty until the process has joined. */
   readonly threads: ClientThread[] = [];
   /** The fields of the process's record. The number is 0 until the record has been written. */
   readonly record = { process: 0, trimMark: 0 };
@@ -185,9 +185,9 @@ export class SimulatedProcess {
   #startThreads(clients: number): void {
     const { memory, owner } = this;
     const { actorThreads, storageUnits } = memory.sizes;
-    const keeperIndex = journalThread(memory.sizes);
+    const maintainerIndex = journalThread(memory.sizes);
     for (let index = 0; index <= actorThreads; index++)
-      if (index !== keeperIndex) this.#claim(index);
+      if (index !== maintainerIndex) this.#claim(index);
     this.#ownerFlight = new Flight(memory.threads, actorThreads);
     // The storage units only reclaim memory, because clients use the direct link.
     for (let unit = 0; unit < storageUnits; unit++) {
@@ -211,7 +211,7 @@ export class SimulatedProcess {
         throw error;
       },
     });
-    this.threads.push(this.#startClient(keeperIndex));
+    this.threads.push(this.#startClient(maintainerIndex));
     for (let i = 1; i <= clients; i++) this.threads.push(this.#startClient(actorThreads + i));
   }
 
@@ -223,8 +223,8 @@ export class SimulatedProcess {
 
   #startClient(index: number): ClientThread {
     const { machine } = this.#setup;
-    const isKeeper = index === journalThread(this.memory.sizes);
-    const thread = machine.newThread(`${this.name}.${isKeeper ? 'keeper' : index}`);
+    const isMaintainer = index === journalThread(this.memory.sizes);
+    const thread = machine.newThread(`${this.name}.${isMaintainer ? 'maintainer' : index}`);
     const access = this.#accessOf(thread);
     const memory = new LogMemory(this.#buffers);
     memory.file = new FileReader(memory, access.store.file);
@@ -235,10 +235,10 @@ export class SimulatedProcess {
       ...{ memory, flight, thread: index, times: DEFAULT_TIMES, repair },
       gateway: (own) => new SharedFileClient(own, access),
     });
-    const gateway = client.gateway as SharedFileClient;
-    const actor = isKeeper ? new FileMaintainer(client, gateway, access) : client;
+    const file = client.gateway as SharedFileClient;
+    const actor = isMaintainer ? new FileMaintainer(client, file, access) : client;
     this.#host(clientActor(index), actor, thread);
-    return { thread, client, gateway, isBusy: false, hold: undefined };
+    return { thread, client, file, isBusy: false, hold: undefined };
   }
 
   #addPoints(thread: MachineThread, memory: LogMemory, flight: Flight): void {

@@ -93,18 +93,20 @@ export class StoreOperations {
 
   /** Reserves the next batch, and then uses, cancels or abandons the reservation. */
   *reserve(): Procedure<void> {
-    const { gateway } = this.#own;
-    yield* gateway.reserve(this.#random.logarithmic(1, 100));
+    const { file } = this.#own;
+    yield* file.reserve(this.#random.logarithmic(1, 100));
     this.#mark('batch reserved');
     yield* pause(0);
     if (this.#random.chance(0.5)) yield* this.append();
-    if (this.#random.chance(0.5)) gateway.cancelReservation();
+    if (this.#random.chance(0.5)) file.cancelReservation();
   }
 
-  /** Syncs in this thread, or asks the keeper. The simulation records the durable mark after every step. */
+  /**
+   * Syncs in this thread, or asks the maintainer. The simulation records the durable mark after every step.
+   */
   *sync(): Procedure<void> {
-    const { client, gateway } = this.#own;
-    if (this.#random.chance(0.5)) gateway.tryWrite();
+    const { client, file } = this.#own;
+    if (this.#random.chance(0.5)) file.tryWrite();
     else yield* untilDurable(client, client.tail());
   }
 
@@ -206,7 +208,7 @@ export class StoreOperations {
 
   *#tail(): Procedure<[tail: Position, before: Returned]> {
     const before = this.#history.returned();
-    const tail = yield* this.#own.gateway.sync();
+    const tail = yield* this.#own.file.sync();
     this.#history.checkTail(tail, before);
     return [tail, before];
   }

@@ -6,7 +6,7 @@
  * If the durable mark in the file's header (header-marks.ts), or the header of a later batch, proves that an
  * invalid batch had been durable, the batch was damaged afterwards. That is ERR_CORRUPT.
  *
- * The reader searches for such headers at every 8-byte offset, including inside entries. An entry may
+ * The scanner searches for such headers at every 8-byte offset, including inside entries. An entry may
  * contain copies of the store's own batches, but never of a later batch, and never at the matching offset.
  *
  * A moved segment is one that was copied to a lower offset to shrink the file (protocol.md#shrinking).
@@ -22,9 +22,8 @@ import {
   follows,
   type RecordVisitor,
 } from './batch.ts';
+import { type OpenFile, writeFully } from './file-system.ts';
 import { HeaderMarks, Mark } from './header-marks.ts';
-import { type JournalFile, writeFully } from './journal-folder.ts';
-import { EMPTY, type JournalEnd } from './journal-writer.ts';
 import {
   copiesIn,
   SegmentList,
@@ -32,15 +31,16 @@ import {
   segmentsFrom,
   withoutOriginals,
 } from './segment-list.ts';
+import { EMPTY, type StoreEnd } from './segment-writer.ts';
 import { SEGMENTS_MIN, type Segment, segmentOffset, segmentsIn } from './segments.ts';
 import { damagedError } from './store-damage.ts';
 import type { StoreShape } from './store-shape.ts';
 
 export { damagedError };
 
-/** The result of recovery: what the file contains, and where the journal continues. */
-export interface JournalContents {
-  readonly end: JournalEnd;
+/** The result of recovery: what the file contains, and where the next batch is written. */
+export interface StoreContents {
+  readonly end: StoreEnd;
   /** See BatchHead.threads. */
   readonly threads: number;
   /** How many positions beyond the end may have been granted. 0 means that the log was closed cleanly. */
@@ -53,7 +53,7 @@ export interface JournalContents {
   readonly mayHaveTrims: boolean;
 }
 
-export interface JournalVisitor extends RecordVisitor {
+export interface StoreVisitor extends RecordVisitor {
   /**
    * Called once, before any record. Every position below `trimMark` is trimmed, but the visitor may still
    * receive records for some of them.
@@ -67,15 +67,15 @@ interface LastBatch {
   readonly at: number;
 }
 
-export class JournalReader {
-  readonly #file: JournalFile;
+export class StoreScanner {
+  readonly #file: OpenFile;
   readonly #name: string;
   readonly #shape: StoreShape;
   readonly #bytes: Uint8Array;
   readonly #batches: BatchReader;
 
   /** @param name The file name to use in error messages. */
-  constructor(file: JournalFile, name: string, shape: StoreShape) {
+  constructor(file: OpenFile, name: string, shape: StoreShape) {
     this.#file = file;
     this.#name = name;
     this.#shape = shape;
@@ -87,7 +87,7 @@ export class JournalReader {
    * Passes the records of all segments in use to `visitor`, and makes them durable. Throws ERR_CORRUPT with
    * the file offset of the damage.
    */
-  read(visitor?: JournalVisitor): JournalContents {
+  read(visitor?: StoreVisitor): StoreContents {
     const contents = this.scan(visitor);
     syncRecovered(this.#file, this.#shape, contents.end);
     return contents;
@@ -97,7 +97,7 @@ export class JournalReader {
    * Like read(), but writes nothing, so the last batch may exist only in the page cache. Without a `visitor`,
    * it verifies only the last segment and the first batch of every other segment.
    */
-  scan(visitor?: JournalVisitor): JournalContents {
+  scan(visitor?: StoreVisitor): StoreContents {
     // Read the mark BEFORE the batches, because another process may be writing the store.
     const durable = new HeaderMarks(this.#file, this.#shape.id).load().get(Mark.DURABLE);
     const count = segmentsIn(this.#file, this.#shape.segmentBytes);
@@ -131,7 +131,7 @@ export class JournalReader {
     return { ...contents, end: { ...end, copies: copiesIn(all) }, cutBytes };
   }
 
-  #deliver(segments: readonly StartedSegment[], trimMark: number, visitor: JournalVisitor): void {
+  #deliver(segments: readonly StartedSegment[], trimMark: number, visitor: StoreVisitor): void {
     visitor.begin(trimMark);
     let before: LastBatch | undefined;
     for (const segment of segments) {
@@ -231,7 +231,7 @@ export function contentsOf(
   segments: readonly StartedSegment[],
   batch: FoundBatch,
   last: number,
-): JournalContents {
+): StoreContents {
   const offset =
     last + batch.bytes - segmentOffset(segments[segments.length - 1].index, segmentBytes);
   const recordBytes = segments.map(({ number }, i) => {
@@ -259,7 +259,7 @@ export function contentsOf(
 }
 
 /** Makes the recovered state durable. */
-export function syncRecovered(file: JournalFile, shape: StoreShape, end: JournalEnd): void {
+export function syncRecovered(file: OpenFile, shape: StoreShape, end: StoreEnd): void {
   rewriteUnsynced(file, shape, end);
   file.sync();
 }
@@ -268,7 +268,7 @@ export function syncRecovered(file: JournalFile, shape: StoreShape, end: Journal
  * Rewrites the batches that may be unsynced, and the headers of moved segments, so that the next sync covers
  * them. After another process's failed sync they may exist only in the page cache, marked as clean.
  */
-export function rewriteUnsynced(file: JournalFile, shape: StoreShape, end: JournalEnd): void {
+export function rewriteUnsynced(file: OpenFile, shape: StoreShape, end: StoreEnd): void {
   for (const index of end.copies ?? []) {
     const header = new Uint8Array(BATCH_HEADER_BYTES);
     file.read(header, segmentOffset(index, shape.segmentBytes));

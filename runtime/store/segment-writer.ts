@@ -5,12 +5,12 @@
 import type { BatchEnd } from '../../shared-memory/journal-lock.ts';
 import { BATCH_HEADER_BYTES, type BatchHead, RUN_BYTES } from './batch.ts';
 import type { BatchWriter } from './batch-writer.ts';
-import { type JournalFile, writeFully } from './journal-folder.ts';
+import { type OpenFile, writeFully } from './file-system.ts';
 import { type Segment, Segments, segmentOffset } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
 
 /** The end of the store, where the next batch is written. */
-export interface JournalEnd extends BatchEnd {
+export interface StoreEnd extends BatchEnd {
   /** The segments in use, in position order. */
   readonly segments: readonly Segment[];
   /** The indexes of moved segments whose original is still in the file. */
@@ -19,10 +19,10 @@ export interface JournalEnd extends BatchEnd {
   readonly unsynced?: number;
 }
 
-/** The header fields that JournalWriter does not determine itself. */
+/** The header fields that SegmentWriter does not determine itself. */
 export type BatchFields = Omit<BatchHead, 'number' | 'before' | 'first' | 'segments'>;
 
-export const EMPTY: JournalEnd = {
+export const EMPTY: StoreEnd = {
   segments: [],
   offset: 0,
   number: 0,
@@ -47,14 +47,14 @@ const LAST_CHECKSUM_BYTES = new Uint8Array(LAST_CHECKSUM.buffer);
 /** Thrown if the store's file was removed, replaced or overwritten while it was open. */
 export class StoreReplaced extends Error {}
 
-export class JournalWriter {
-  readonly file: JournalFile;
+export class SegmentWriter {
+  readonly file: OpenFile;
   readonly #shape: StoreShape;
   readonly segments: Segments;
   #end: BatchEnd;
 
   /** @param end The end of the store. It must already be durable if write() is going to be used. */
-  constructor(file: JournalFile, shape: StoreShape, end: JournalEnd, segmentCount?: number) {
+  constructor(file: OpenFile, shape: StoreShape, end: StoreEnd, segmentCount?: number) {
     this.file = file;
     this.#shape = shape;
     this.segments = new Segments(file, shape.segmentBytes, end.segments, segmentCount);
@@ -121,7 +121,7 @@ export class JournalWriter {
   }
 
   /**
-   * Writes and syncs a batch, and returns its size. If it throws, the journal's end is unchanged and
+   * Writes and syncs a batch, and returns its size. If it throws, the store's end is unchanged and
    * another batch may be written instead. The exception is a failed sync, after which no later sync can be
    * trusted. Throws StoreReplaced if another store was copied over this one.
    * @param beginsSegment Start the lowest free segment even if the batch fits in the current one.

@@ -1,4 +1,4 @@
-/** Creates the keeper of a shared store. Only the backend thread loads this module. */
+/** Creates the maintainer of a shared store. Only the backend thread loads this module. */
 import { clientActor } from '../../actors/actor-ids.ts';
 import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
@@ -11,8 +11,8 @@ import { FileMaintainer } from './file-maintainer.ts';
 import { SharedFileClient } from './shared-file-client.ts';
 import { openStoreAccess, type SharedStoreLocation } from './store-access.ts';
 
-/** Opens the store, and returns the function that creates the keeper on the backend thread. */
-export async function loadKeeper(
+/** Opens the store, and returns the function that creates the maintainer on the backend thread. */
+export async function loadMaintainer(
   location: SharedStoreLocation,
   { thread, times }: { readonly thread: ThreadIndex; readonly times: ClientTimes },
 ): Promise<(memory: LogMemory, flight: Flight) => HostedActors> {

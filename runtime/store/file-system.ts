@@ -1,11 +1,11 @@
 /**
- * The journal's interface to the file system, so that tests can simulate a disk. All calls block. A call that
- * fails throws a system error with a `code`.
+ * The interface through which a store uses the file system, so that tests can simulate a disk. All calls
+ * block. A call that fails throws a system error with a `code`.
  */
 import { constants } from 'node:os';
 import type { Ownership } from './file-ownership.ts';
 
-export interface JournalFile {
+export interface OpenFile {
   size(): number;
   /**
    * Reads into `bytes` from offset `at` and returns the count, which is short only at the end of the file.
@@ -26,12 +26,12 @@ export interface JournalFile {
   path?(): string | undefined;
 }
 
-export type ReadableFile = Pick<JournalFile, 'size' | 'read'>;
+export type ReadableFile = Pick<OpenFile, 'size' | 'read'>;
 
-export interface JournalFolder {
-  open(name: string): JournalFile | undefined;
+export interface Folder {
+  open(name: string): OpenFile | undefined;
   /** Creates an empty file, replacing any existing file of that name. See DiskFolder for `ownership`. */
-  create(name: string, ownership?: Ownership): JournalFile;
+  create(name: string, ownership?: Ownership): OpenFile;
   /** Renames a file, replacing any existing file named `to`. */
   rename(from: string, to: string): void;
   remove(name: string): void;
@@ -50,7 +50,7 @@ export function isFailedSync(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).syscall === 'fdatasync';
 }
 
-export function writeFully(file: JournalFile, bytes: Uint8Array, at: number): void {
+export function writeFully(file: OpenFile, bytes: Uint8Array, at: number): void {
   for (let done = 0; done < bytes.length; ) {
     done += file.write(done === 0 ? bytes : bytes.subarray(done), at + done);
   }
