@@ -3,8 +3,7 @@ import { join, resolve } from 'node:path';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import { reportReads } from '../../runtime/read-only-log.ts';
 import { type Ownership, ownershipOfCopy } from '../../runtime/store/file-ownership.ts';
-import type { JournalFile } from '../../runtime/store/journal-folder.ts';
-import type { JournalContents } from '../../runtime/store/journal-reader.ts';
+import type { OpenFile } from '../../runtime/store/file-system.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 import { acquireDirectory, directoryError, hasStore } from '../../runtime/store/store-directory.ts';
 import {
@@ -13,6 +12,7 @@ import {
   removeTemporaryStore,
   STORE_NAME,
 } from '../../runtime/store/store-file.ts';
+import type { StoreContents } from '../../runtime/store/store-scanner.ts';
 
 /**
  * Writes a backup of the store in `directory` to the directory `to`, and resolves to a description of
@@ -23,7 +23,7 @@ export async function backUpStore(
   directory: string,
   to: string,
   report?: ReportProgress,
-): Promise<JournalContents> {
+): Promise<StoreContents> {
   using store = new ReadOnlyStore(directory, { onRead: reportReads(report) });
   const ownership = ownershipOfCopy(join(directory, STORE_NAME));
   const { source } = await writeNewStore(to, async (file) => store.copyTo(file), ownership);
@@ -38,7 +38,7 @@ export async function backUpStore(
  */
 export async function writeNewStore<T>(
   to: string,
-  write: (file: JournalFile) => Promise<T>,
+  write: (file: OpenFile) => Promise<T>,
   ownership?: Ownership,
 ): Promise<T> {
   // Check BEFORE locking, which writes to the directory: the arguments may be swapped or equal.

@@ -13,11 +13,11 @@ import { TangoError } from '../../common/tango-error.ts';
 import { StoreMember } from '../../runtime/processes/store-member.ts';
 import { smallLog } from '../../runtime/simulation/small-log.ts';
 import { NUMBER } from '../../runtime/store/batch.ts';
+import type { OpenFile } from '../../runtime/store/file-system.ts';
 import { Mark, writeMark } from '../../runtime/store/header-marks.ts';
-import type { JournalFile } from '../../runtime/store/journal-folder.ts';
-import { JournalReader } from '../../runtime/store/journal-reader.ts';
 import { copyStore } from '../../runtime/store/store-copy.ts';
 import { STORE_NAME, type StoreFile } from '../../runtime/store/store-file.ts';
+import { StoreScanner } from '../../runtime/store/store-scanner.ts';
 import { readHeader } from '../../runtime/store/store-shape.ts';
 import { amount, inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
@@ -68,7 +68,7 @@ function usedStore(processes: boolean): Promise<UsedStore> {
 }
 
 /** Returns a file that uses `bytes` in place. It cannot grow beyond them. */
-function fileOn(bytes: Buffer, size = bytes.length, unreadableAt = Infinity): JournalFile {
+function fileOn(bytes: Buffer, size = bytes.length, unreadableAt = Infinity): OpenFile {
   return {
     size: () => size,
     read: (into, at) => {
@@ -86,14 +86,14 @@ function fileOn(bytes: Buffer, size = bytes.length, unreadableAt = Infinity): Jo
   };
 }
 
-function storeOn(file: JournalFile): StoreFile {
+function storeOn(file: OpenFile): StoreFile {
   return { file, shape: readHeader(file, STORE_NAME).shape };
 }
 
 /** Returns the end of the store, and a checksum of its untrimmed entries. */
 function digestOf({ file, shape }: StoreFile): string {
   let [start, checksum] = [0, 0];
-  const { end } = new JournalReader(file, STORE_NAME, shape).scan({
+  const { end } = new StoreScanner(file, STORE_NAME, shape).scan({
     begin: (trimMark) => void (start = trimMark),
     entry: (position, from, at, bytes) => {
       if (position >= start) checksum = crc32(from.subarray(at, at + bytes), checksum);
@@ -105,7 +105,7 @@ function digestOf({ file, shape }: StoreFile): string {
 }
 
 const FILE_READERS: Record<string, (store: StoreFile) => unknown> = {
-  recovery: ({ file, shape }) => new JournalReader(file, STORE_NAME, shape).scan().end.number,
+  recovery: ({ file, shape }) => new StoreScanner(file, STORE_NAME, shape).scan().end.number,
   verification: digestOf,
   copying: (store) => digestOf(copyStore(store, fileOn(Buffer.alloc(2 * store.file.size()), 0))),
   joining: (store) => {
@@ -125,7 +125,7 @@ const FILE_READERS: Record<string, (store: StoreFile) => unknown> = {
 };
 
 /** Checks that each reader finds in every damaged file what it finds in `bytes`, or reports the damage. */
-function checkFiles(bytes: Buffer, damaged: [what: string, file: () => JournalFile][]): void {
+function checkFiles(bytes: Buffer, damaged: [what: string, file: () => OpenFile][]): void {
   for (const [name, read] of Object.entries(FILE_READERS)) {
     const expected = read(storeOn(fileOn(Buffer.from(bytes))));
     let reported = 0;
@@ -141,7 +141,7 @@ function checkFiles(bytes: Buffer, damaged: [what: string, file: () => JournalFi
   }
 }
 
-function damagedFile(image: StoreImage, at: number, damage: Damage): JournalFile {
+function damagedFile(image: StoreImage, at: number, damage: Damage): OpenFile {
   const bytes = Buffer.from(image.bytes);
   bytes.set(damagedBlock(image, at, damage), at);
   return fileOn(bytes, bytes.length, damage === 'unreadable' ? at : Infinity);
@@ -210,8 +210,8 @@ for (const processes of [false, true]) {
       checkFiles(
         image.bytes,
         [last, last + BLOCK_BYTES, ...someOf(offsetsOf(image), 3)].flatMap(
-          (at): [string, () => JournalFile][] => [
-            ...DAMAGES.map((damage): [string, () => JournalFile] => [
+          (at): [string, () => OpenFile][] => [
+            ...DAMAGES.map((damage): [string, () => OpenFile] => [
               `${damage} at ${at}`,
               () => damagedFile(image, at, damage),
             ]),
@@ -257,11 +257,11 @@ damagedBlocks('the same loss is a torn write if nothing proves that it was durab
   const store = await usedStore(true);
   const { bytes } = store.killed;
   const { file, shape } = storeOn(fileOn(Buffer.from(bytes)));
-  const { end } = new JournalReader(file, STORE_NAME, shape).scan();
+  const { end } = new StoreScanner(file, STORE_NAME, shape).scan();
   file.write(new Uint8Array(8), end.last + 8);
   assert.throws(() => digestOf({ file, shape }), /the store is damaged/);
   writeMark(file, Mark.DURABLE, end.number - 1);
-  const torn = new JournalReader(file, STORE_NAME, shape).scan();
+  const torn = new StoreScanner(file, STORE_NAME, shape).scan();
   assert.is(torn.end.number, end.number - 1);
   assert.ok(torn.cutBytes > 0);
 });

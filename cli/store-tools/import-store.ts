@@ -11,7 +11,7 @@ import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { retryWhileBusy } from '../../runtime/store/busy-files.ts';
 import { lockDirectory, noSpaceError } from '../../runtime/store/directory-lock.ts';
 import { DiskFolder, makeFolder } from '../../runtime/store/disk-folder.ts';
-import { isFull } from '../../runtime/store/journal-folder.ts';
+import { isFull } from '../../runtime/store/file-system.ts';
 import { directoryError, hasStore } from '../../runtime/store/store-directory.ts';
 import { STORE_NAME } from '../../runtime/store/store-file.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';

@@ -1,5 +1,5 @@
 /**
- * Finds the batches of a damaged store. Unlike JournalReader, it searches for a header at every 8-byte offset
+ * Finds the batches of a damaged store. Unlike StoreScanner, it searches for a header at every 8-byte offset
  * that follows damage, and it also finds the trimmed batches that have not been overwritten yet.
  */
 import { crc32 } from 'node:zlib';

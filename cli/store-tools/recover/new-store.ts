@@ -18,7 +18,7 @@ import {
 } from '../../../runtime/objects/records/record.ts';
 import { encodeBatch, encodeRecord } from '../../../runtime/objects/records/record-writer.ts';
 import { Absent } from '../../../runtime/store/batch.ts';
-import { EMPTY } from '../../../runtime/store/journal-writer.ts';
+import { EMPTY } from '../../../runtime/store/segment-writer.ts';
 import type { StoreFile } from '../../../runtime/store/store-file.ts';
 import { StoreRewriter } from '../../../runtime/store/store-rewriter.ts';
 import * as layout from '../../../shared-memory/entry-layout.ts';

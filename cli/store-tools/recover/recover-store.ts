@@ -4,7 +4,7 @@ import { UsageError } from '../../../common/text/option-values.ts';
 import type { ReportProgress } from '../../../common/text/progress.ts';
 import { isDamage, reportReads, withStoreFile } from '../../../runtime/read-only-log.ts';
 import { ownershipOfCopy } from '../../../runtime/store/file-ownership.ts';
-import type { JournalFile } from '../../../runtime/store/journal-folder.ts';
+import type { OpenFile } from '../../../runtime/store/file-system.ts';
 import { isInUse, openForReading, ReadOnlyStore } from '../../../runtime/store/read-only-store.ts';
 import { STORE_NAME } from '../../../runtime/store/store-file.ts';
 import { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
@@ -28,7 +28,7 @@ export async function recoverStore(
   openForReading(resolve(directory)).close();
   if (isWithin(to, directory))
     throw new UsageError(`the new store must be outside the damaged store's directory: to=${to}`);
-  const write = async (file: JournalFile): Promise<RecoveryReport> => {
+  const write = async (file: OpenFile): Promise<RecoveryReport> => {
     const salvaged =
       (await tryCopyOpenStore(directory, file, report)) ??
       salvageStore(directory, file, { correctsBits: true, copiesHistory: true }, report);
@@ -50,7 +50,7 @@ export async function recoverStore(
 /** Calls salvage() for the store in `directory`. */
 export function salvageStore(
   directory: string,
-  target: JournalFile,
+  target: OpenFile,
   options: SalvageOptions,
   report?: ReportProgress,
 ): Salvaged {
@@ -74,7 +74,7 @@ export function salvageStore(
  */
 async function tryCopyOpenStore(
   directory: string,
-  target: JournalFile,
+  target: OpenFile,
   report?: ReportProgress,
 ): Promise<Salvaged | undefined> {
   if (!(await isInUse(resolve(directory)))) return undefined;

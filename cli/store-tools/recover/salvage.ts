@@ -9,8 +9,8 @@
 import { randomInt } from 'node:crypto';
 import { CHECKPOINTS_ID, DIRECTORY_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { BATCH_HEADER_BYTES, BatchReader } from '../../../runtime/store/batch.ts';
+import { type OpenFile, writeFully } from '../../../runtime/store/file-system.ts';
 import { HeaderMarks, Mark } from '../../../runtime/store/header-marks.ts';
-import { type JournalFile, writeFully } from '../../../runtime/store/journal-folder.ts';
 import type { FileShape } from '../../../runtime/store/segment-index.ts';
 import { SEGMENTS_MIN, segmentOffset } from '../../../runtime/store/segments.ts';
 import { encodeShape, ID_END, SHAPE_BYTES } from '../../../runtime/store/store-shape.ts';
@@ -54,11 +54,7 @@ export const NO_LOSSES = {
  * ERR_UNSUPPORTED for data of a later version, ERR_DISK_FAILED if `source` changes, and the system errors of
  * `target`.
  */
-export function salvage(
-  source: TolerantFile,
-  target: JournalFile,
-  options: SalvageOptions,
-): Salvaged {
+export function salvage(source: TolerantFile, target: OpenFile, options: SalvageOptions): Salvaged {
   const {
     layout,
     shape: found,

@@ -4,10 +4,10 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { DiskFolder } from '../../../runtime/store/disk-folder.ts';
+import type { OpenFile } from '../../../runtime/store/file-system.ts';
 import { HeaderMarks, Mark } from '../../../runtime/store/header-marks.ts';
-import type { JournalFile } from '../../../runtime/store/journal-folder.ts';
-import { JournalReader } from '../../../runtime/store/journal-reader.ts';
 import { STORE_NAME } from '../../../runtime/store/store-file.ts';
+import { StoreScanner } from '../../../runtime/store/store-scanner.ts';
 import { readHeader } from '../../../runtime/store/store-shape.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../../tango-objects/tango.ts';
@@ -61,10 +61,10 @@ export async function makeUsedStore(directory: string, processes: boolean): Prom
 
 /** Resolves once the file's durable mark covers the last batch. */
 export async function untilMarked(directory: string): Promise<void> {
-  const file = new DiskFolder(directory).open(STORE_NAME, 'r') as JournalFile;
+  const file = new DiskFolder(directory).open(STORE_NAME, 'r') as OpenFile;
   try {
     const { shape } = readHeader(file, STORE_NAME);
-    const { number } = new JournalReader(file, STORE_NAME, shape).scan().end;
+    const { number } = new StoreScanner(file, STORE_NAME, shape).scan().end;
     const marks = new HeaderMarks(file, shape.id);
     await until('the last batch is marked', () => marks.load().get(Mark.DURABLE) >= number);
   } finally {

@@ -7,7 +7,7 @@ const RESULTS = 'tango-objects/testing/disk/durable-results';
 const CLOSING = 'tango-objects/testing/disk/closing';
 const BACKUPS = 'tango-objects/testing/history/trimmed-backups';
 const BACKUP = 'runtime/store/backup';
-const WRITER = 'runtime/store/journal-writer';
+const WRITER = 'runtime/store/segment-writer';
 const JOURNAL = 'runtime/journal/journal';
 const CALLER = 'runtime/journal/caller-step';
 const LOST =
@@ -253,13 +253,13 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'recovery ignores the durable mark',
-    file: 'runtime/store/journal-reader',
+    file: 'runtime/store/store-scanner',
     edits: [['(last?.batch.number ?? 0) < durable', 'false']],
     seenBy: ['runtime/store/header-marks', /the loss of a marked batch/],
   },
   {
     what: 'recovery does not search a free segment for later batches',
-    file: 'runtime/store/journal-reader',
+    file: 'runtime/store/store-scanner',
     edits: [['if (!isClosed)', 'if (false)']],
     seenBy: ['runtime/store/header-marks', /the stale start of a reused segment/],
   },

@@ -4,7 +4,7 @@ const WRITER = 'runtime/processes/store-writer';
 const FOLLOWER = 'runtime/processes/store-follower';
 const MEMBER = 'runtime/processes/store-member';
 const CURSOR = 'runtime/store/batch-cursor';
-const RECOVERY = 'runtime/store/journal-reader';
+const RECOVERY = 'runtime/store/store-scanner';
 const OTHER = 'runtime/processes/other-process';
 const REGRESSIONS = 'runtime/processes/testing/simulation/regressions';
 const DAMAGED = /the store is damaged/;
@@ -177,7 +177,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'a follower accepts a file that ends below its tail',
     file: FOLLOWER,
     edits: [['isAtEnd && cursor.mark < tail', 'false']],
-    seenBy: [REGRESSIONS, /keeper has not read it/],
+    seenBy: [REGRESSIONS, /maintainer has not read it/],
   },
   {
     what: 'a cursor trusts an end mark in front of a later segment',

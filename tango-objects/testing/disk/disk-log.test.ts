@@ -10,9 +10,9 @@ import type { DiskStats } from '../../../runtime/stats/tango-stats.ts';
 import { BATCH_HEADER_BYTES } from '../../../runtime/store/batch.ts';
 import { BatchWriter } from '../../../runtime/store/batch-writer.ts';
 import { DiskFolder } from '../../../runtime/store/disk-folder.ts';
-import { JournalReader } from '../../../runtime/store/journal-reader.ts';
-import { JournalWriter } from '../../../runtime/store/journal-writer.ts';
+import { SegmentWriter } from '../../../runtime/store/segment-writer.ts';
 import { openStore, type StoreFile } from '../../../runtime/store/store-file.ts';
+import { StoreScanner } from '../../../runtime/store/store-scanner.ts';
 import { AttachedWorker } from '../../../runtime/testing/attached-worker.ts';
 import { IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { block } from '../../../shared-memory/testing/block.ts';
@@ -308,11 +308,11 @@ for (const isOnDisk of someOf([true, false], 1)) {
  */
 function losePositions(count: number): void {
   const { file, shape } = openStore(new DiskFolder(directory)) as StoreFile;
-  const { end, threads } = new JournalReader(file, 'log', shape).read();
+  const { end, threads } = new StoreScanner(file, 'log', shape).read();
   const nothing = new BatchWriter(BATCH_HEADER_BYTES);
   nothing.begin(BATCH_HEADER_BYTES);
   const head = { trimMark: end.trimMark, threads, window: count };
-  new JournalWriter(file, shape, end).write(nothing, head);
+  new SegmentWriter(file, shape, end).write(nothing, head);
   file.close();
 }
 
