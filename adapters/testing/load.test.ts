@@ -24,12 +24,12 @@ for (const place of someOf(PLACES, 1)) {
   const requests = browserCount * VISITS * 2;
 
   load(`no request is counted twice or lost: ${servers} servers, ${place.name}`, async () => {
-    using prepared = place.prepare();
-    await using tango = await open(prepared.options);
+    const options = place.options();
+    await using tango = await open(options);
     const limit = requests + 1;
     const workers = Array.from({ length: servers }, () =>
       place === SHARED
-        ? fork(SERVER, [JSON.stringify({ options: prepared.options, limit })], { execArgv: [] })
+        ? fork(SERVER, [JSON.stringify({ options, limit })], { execArgv: [] })
         : new Worker(SERVER, { workerData: { handle: tango.handle, limit } }),
     );
     try {

@@ -24,9 +24,9 @@ const PAUSE_MS = 10;
 const nodeCluster = suite('adapters and jobs under node:cluster');
 
 inLongRun(nodeCluster)('nothing is lost or counted twice when workers are killed', async () => {
-  using prepared = SHARED.prepare();
-  await using tango = await open(prepared.options);
-  const args = [JSON.stringify(prepared.options)];
+  const options = SHARED.options();
+  await using tango = await open(options);
+  const args = [JSON.stringify(options)];
   cluster.setupPrimary({ exec: fileURLToPath(SERVER), args, execArgv: [] });
   try {
     const [port] = await Promise.all(Array.from({ length: WORKERS }, startWorker));

@@ -2,13 +2,14 @@
  * Tests the adapters with older major versions of their packages. Run it with SUITES=1, after `npm ci
  * --prefix adapters/testing/suites`.
  */
+
 import { execFile } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
 
 const ROOT = findRoot(import.meta.dirname);
@@ -22,39 +23,33 @@ const optionalTest = process.env.SUITES === '1' ? older : older.skip;
 
 /** Runs Node in a copy of the adapters in which the packages in `aliases` resolve to the older versions. */
 async function run(aliases: Aliases, args: string[], env: object = {}): Promise<string> {
-  const copy = mkdtempSync(join(tmpdir(), 'tangolog-versions-'));
+  const copy = temporaryDirectory();
   const link = (target: string, path: string): void => {
     mkdirSync(dirname(join(copy, path)), { recursive: true });
     symlinkSync(join(ROOT, target), join(copy, path));
   };
-  try {
-    const programs = ['older-versions.js', 'abstract-level.js'].map((name) => `${SUITES}/${name}`);
-    for (const path of ['package.json', 'dist/adapters', ...programs]) {
-      cpSync(join(ROOT, path), join(copy, 'project', path), { recursive: true });
-    }
-    for (const name of readdirSync(join(ROOT, 'dist'))) {
-      if (name !== 'adapters') link(`dist/${name}`, `project/dist/${name}`);
-    }
-    // Node searches the inner folder first, and finds all other packages in the outer folder.
-    link('node_modules', 'node_modules');
-    for (const [name, alias] of Object.entries(aliases)) {
-      link(`${SUITES}/node_modules/${alias}`, `project/node_modules/${name}`);
-    }
-    const options = {
-      cwd: join(copy, 'project'),
-      env: { ...process.env, ...env },
-      timeout: 300_000,
-    };
-    const { stdout } = await promisify(execFile)(process.execPath, args, options).catch((error) => {
-      const failures = error.stdout.match(/^not ok .*(?:\n.*){0,8}/gm) ?? [
-        error.stdout.slice(-4000),
-      ];
-      throw new Error([error.message, ...failures].join('\n'));
-    });
-    return stdout;
-  } finally {
-    rmSync(copy, { recursive: true, force: true });
+  const programs = ['older-versions.js', 'abstract-level.js'].map((name) => `${SUITES}/${name}`);
+  for (const path of ['package.json', 'dist/adapters', ...programs]) {
+    cpSync(join(ROOT, path), join(copy, 'project', path), { recursive: true });
   }
+  for (const name of readdirSync(join(ROOT, 'dist'))) {
+    if (name !== 'adapters') link(`dist/${name}`, `project/dist/${name}`);
+  }
+  // Node searches the inner folder first, and finds all other packages in the outer folder.
+  link('node_modules', 'node_modules');
+  for (const [name, alias] of Object.entries(aliases)) {
+    link(`${SUITES}/node_modules/${alias}`, `project/node_modules/${name}`);
+  }
+  const options = {
+    cwd: join(copy, 'project'),
+    env: { ...process.env, ...env },
+    timeout: 300_000,
+  };
+  const { stdout } = await promisify(execFile)(process.execPath, args, options).catch((error) => {
+    const failures = error.stdout.match(/^not ok .*(?:\n.*){0,8}/gm) ?? [error.stdout.slice(-4000)];
+    throw new Error([error.message, ...failures].join('\n'));
+  });
+  return stdout;
 }
 
 /** Defines a test that expects exactly `count` cases to match `pattern` and pass. */

@@ -1,25 +1,24 @@
 /** A configuration in which the adapters are tested: either link in memory or on disk, or a shared store. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+
 import { attach, type OpenOptions, open, type Tango } from '../../index.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 
 export interface Place {
   readonly name: string;
-  /** Returns the options for open(). Disposing of the result removes the directory. */
-  prepare(): { readonly options: OpenOptions } & Disposable;
+  /** Returns the options that open a new log. */
+  options(): OpenOptions;
 }
 
 export const SHARED: Place = {
   name: 'shared by processes, on disk',
-  prepare: () => onDisk({ processes: true }),
+  options: () => ({ directory: temporaryDirectory(), processes: true }),
 };
 
 /** `PLACE=shared` selects configurations by a part of their name. */
 export const PLACES: readonly Place[] = [
   ...(['direct', 'mailbox'] as const).flatMap((link) => [
-    { name: `${link}, in memory`, prepare: () => ({ options: { link }, [Symbol.dispose]() {} }) },
-    { name: `${link}, on disk`, prepare: () => onDisk({ link }) },
+    { name: `${link}, in memory`, options: () => ({ link }) },
+    { name: `${link}, on disk`, options: () => ({ link, directory: temporaryDirectory() }) },
   ]),
   SHARED,
 ].filter(({ name }) => name.includes(process.env.PLACE ?? ''));
@@ -30,10 +29,4 @@ export const PLACES: readonly Place[] = [
  */
 export function secondClient(first: Tango, options: OpenOptions): Promise<Tango> {
   return options.processes ? open(options) : attach(first.handle);
-}
-
-function onDisk(options: OpenOptions): ReturnType<Place['prepare']> {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-adapters-'));
-  const remove = (): void => rmSync(directory, { recursive: true, force: true });
-  return { options: { ...options, directory }, [Symbol.dispose]: remove };
 }

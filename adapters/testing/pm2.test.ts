@@ -2,18 +2,19 @@
  * Runs `pm2 reload` under load, with the server of the service guide and with examples/service.ts. It runs
  * only if the variable PM2 is the path of a PM2 binary. Each test starts and kills its own PM2 daemon.
  */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import { open, type Tango } from '../../index.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { until } from '../../shared-memory/testing/within.ts';
 import { programsOf } from '../../tools/docs/programs.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
@@ -94,7 +95,7 @@ for (const [name, create] of Object.entries({ guide: guideService, example: exam
 reloads.run();
 
 async function reloadUnderLoad(service: Service, instances: number): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-pm2-'));
+  const folder = temporaryDirectory();
   const port = await freePort();
   const env = {
     ...process.env,
@@ -128,7 +129,6 @@ async function reloadUnderLoad(service: Service, instances: number): Promise<voi
     await service.check(tango);
   } finally {
     await pm2('kill');
-    rmSync(folder, { recursive: true });
   }
 }
 

@@ -16,8 +16,8 @@ const suites = suite('the suites of other packages');
 const optionalTest = process.env.SUITES === '1' ? suites : suites.skip;
 
 async function run(place: Place, ...args: string[]): Promise<string> {
-  using prepared = place.prepare();
-  const env = { ...process.env, OPEN: JSON.stringify(prepared.options) };
+  const options = place.options();
+  const env = { ...process.env, OPEN: JSON.stringify(options) };
   const ended = promisify(execFile)(process.execPath, args, { cwd: FOLDER, env, timeout: 300_000 });
   const { stdout } = await ended.catch((error) => {
     const failures = error.stdout.match(/^ *not ok .*(?:\n.*){0,20}/gm) ?? [error.stdout];

@@ -14,9 +14,9 @@ const ON_DISK = PLACES.filter(({ name }) => name.endsWith('on disk'));
 
 for (const place of IS_LONG ? PLACES : ON_DISK) {
   writes(`other threads see a session as soon as the store is called: ${place.name}`, async () => {
-    using prepared = place.prepare();
-    await using tango = await open(prepared.options);
-    await using other = await secondClient(tango, prepared.options);
+    const options = place.options();
+    await using tango = await open(options);
+    await using other = await secondClient(tango, options);
     const [sessions, seen] = [
       promisifiedStore(await tango.map('sessions')),
       await other.map('sessions'),
@@ -36,8 +36,8 @@ for (const place of IS_LONG ? PLACES : ON_DISK) {
 
 for (const place of someOf(ON_DISK, 1)) {
   writes(`close() completes the writes that were called before it: ${place.name}`, async () => {
-    using prepared = place.prepare();
-    const tango = await open(prepared.options);
+    const options = place.options();
+    const tango = await open(options);
     const hits = limitStore(await tango.map('hits'));
     const sessions = promisifiedStore(await tango.map('sessions'));
     await sessions.set('old', sessionOf('ann'));
@@ -48,14 +48,14 @@ for (const place of someOf(ON_DISK, 1)) {
     ]);
     await assert.rejects(hits.increment('a'), { code: 'ERR_CLOSED' });
     await assert.rejects(sessions.set('late', sessionOf('cy')), { code: 'ERR_CLOSED' });
-    await using again = await open(prepared.options);
+    await using again = await open(options);
     assert.equal((await again.map('hits')).get('a'), 1);
     assert.deepEqual([...(await again.map('sessions')).keys()], ['new']);
   });
 
   writes(`level: sync flushes a map with durability 'later': ${place.name}`, async () => {
-    using prepared = place.prepare();
-    await using tango = await open(prepared.options);
+    const options = place.options();
+    await using tango = await open(options);
     const database = new TangoLevel(await tango.sortedMap('level', { durability: 'later' }));
     const sync = { sync: true } as object;
     for (const write of [

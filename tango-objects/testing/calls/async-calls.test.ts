@@ -2,13 +2,14 @@
  * Tests the rules for all async calls: a task that awaits them in a loop yields to the event loop, and in a
  * transaction they throw their errors.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { asyncCalls, type Calls } from './async-calls.ts';
 
 const CALLS_MAX = 20_000;
@@ -16,10 +17,8 @@ const CALLS_MAX = 20_000;
 const POLL_MS = 20;
 const POLLS_MAX = 500;
 
-const calls = suite('async calls');
 const logs = new OpenedLogs({ logBytes: 2 ** 25 });
-
-calls.after.each(() => logs.close());
+const calls = logs.suite('async calls');
 
 /**
  * Resolves to whether a timer fires while the call is awaited in a loop, regardless of the call's outcome.

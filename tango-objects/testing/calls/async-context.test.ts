@@ -1,6 +1,5 @@
 /** Application callbacks must run in the async context (`AsyncLocalStorage`) of the call that passed them. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts';
@@ -12,11 +11,9 @@ const REQUESTS = 40;
 /** Enough conflicts to include a backoff, which starts with the third conflict. */
 const CONFLICTS = 4;
 
-const context = suite('async context');
 const logs = new OpenedLogs({ logBytes: 2 ** 22 });
+const context = logs.suite('async context');
 const requests = new AsyncLocalStorage<number>();
-
-context.after.each(() => logs.close());
 
 for (const link of LINKS) {
   context(`every attempt of a transaction runs in the context of its caller: ${link}`, async () => {

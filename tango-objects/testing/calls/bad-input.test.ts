@@ -1,16 +1,14 @@
 /** Invalid arguments must be rejected with an error that names them, before anything is appended. */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../common/tango-error.ts';
 import type { ObjectType } from '../../../runtime/objects/base/object-type.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { MapOptions } from '../../map/map-options.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const logs = new OpenedLogs({ logBytes: 4 * 1024 * 1024, attachMax: 8, link: 'direct' });
-const input = suite('bad input');
-
-input.after.each(() => logs.close());
+const input = logs.suite('bad input');
 
 /** The word that the error message must contain, and a call with an invalid argument. */
 type BadCall = readonly [argument: string, call: () => unknown];
@@ -107,16 +105,6 @@ function tangoCalls(tango: Tango): BadCall[] {
     ['module', () => tango.pool({ module: './tasks.js' })],
     ['maxThreads', () => tango.pool({ module: '/tasks.js', maxThreads: 0 })],
   ];
-}
-
-async function errorOf(call: () => unknown): Promise<TangoError> {
-  try {
-    await call();
-  } catch (error) {
-    if (error instanceof TangoError) return error;
-    throw error;
-  }
-  throw new Error(`accepted: ${call}`);
 }
 
 for (const [name, callsOf] of Object.entries({

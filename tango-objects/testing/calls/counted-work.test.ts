@@ -1,8 +1,3 @@
-/**
- * The cost of a call must not depend on unrelated data. These tests count loaded entries, decoded bytes and
- * requested states, with little and with much unrelated data.
- */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { EntryLoader } from '../../../runtime/objects/records/entry-loader.ts';
@@ -11,10 +6,8 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
-const work = suite('counted work');
 const logs = new OpenedLogs({ logBytes: 32 * 2 ** 20, compaction: false });
-
-work.after.each(() => logs.close());
+const work = logs.suite('counted work');
 
 interface Work {
   /** The number of entries loaded. */

@@ -1,13 +1,11 @@
 /** Tests that consumers make progress beside a producer that never pauses. */
 import { stat } from 'node:fs/promises';
 import { setTimeout } from 'node:timers/promises';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
 import { LogLocations } from '../contract/places.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const TIMEOUT_MS = 60_000;
@@ -40,11 +38,10 @@ const CONSUMERS: Record<string, Consumer> = {
   },
 };
 
-const test = withCaseFilter(suite('fair shares'));
 const logs = new OpenedLogs({ logBytes: 2 ** 26, actorThreads: 1, link: 'direct' });
+const test = logs.suite('fair shares');
 const places = new LogLocations();
 
-test.after.each(() => logs.close());
 test.after(() => places.close());
 
 for (const place of ['in memory', 'on disk', 'in a shared directory']) {

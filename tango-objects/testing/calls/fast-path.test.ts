@@ -1,23 +1,19 @@
 /** Whatever closes a thread's fast path, the path must reopen once the cause is gone. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { DISK_FULL } from '../../../actors/sequencer.ts';
 import { Counter } from '../../../actors/thread-counters.ts';
 import { ANY_STREAM } from '../../../runtime/objects/playback/priority.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const LOG_BYTES = 2 ** 22;
 
-const fastPath = suite('the fast path opens again');
 const logs = new OpenedLogs({ link: 'direct', logBytes: LOG_BYTES, entryBytesMax: 8192 });
-
-fastPath.after.each(() => logs.close());
+const fastPath = logs.suite('the fast path opens again');
 
 /** Makes changes until the fast path is open and the lane accepts a change. */
 async function untilFast(tango: Tango): Promise<void> {
@@ -100,26 +96,21 @@ fastPath('after a full disk', async () => {
 });
 
 fastPath('in a store whose checkpoint contains a dropped object', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-fast-'));
+  const directory = temporaryDirectory();
   const options = { directory, logBytes: LOG_BYTES, durability: 'later' } as const;
-  try {
-    const first = await open(options);
-    await first.map('old');
-    await first.drop('old');
-    await first.forget(await first.checkpoint());
-    await first.close();
+  const first = await open(options);
+  await first.map('old');
+  await first.drop('old');
+  await first.forget(await first.checkpoint());
+  await first.close();
 
-    const tango = logs.add(await open(options));
-    const other = await logs.attach(tango);
-    await untilFast(tango);
-    await untilFast(other);
-    const map = await other.map('new');
-    await tango.drop('new');
-    assert.is(await codeOf(() => map.setSync(1, 1)), 'ERR_DROPPED', 'later drops are noticed');
-  } finally {
-    await logs.close();
-    rmSync(directory, { recursive: true });
-  }
+  const tango = logs.add(await open(options));
+  const other = await logs.attach(tango);
+  await untilFast(tango);
+  await untilFast(other);
+  const map = await other.map('new');
+  await tango.drop('new');
+  assert.is(await codeOf(() => map.setSync(1, 1)), 'ERR_DROPPED', 'later drops are noticed');
 });
 
 fastPath.run();

@@ -1,12 +1,9 @@
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
-const fullStack = suite('a full stack');
 const logs = new OpenedLogs();
-
-fullStack.after.each(() => logs.close());
+const fullStack = logs.suite('a full stack');
 
 /** Within this many frames of a stack overflow, an append may or may not succeed. */
 const FRAMES = 60;

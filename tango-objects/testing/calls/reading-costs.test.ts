@@ -1,15 +1,11 @@
-/** The cost of a read must depend on the data that is read, and not on neighbouring data. */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { PayloadCopy } from '../../../shared-memory/payload-copy.ts';
 import { inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
-const costs = suite('read costs');
 const logs = new OpenedLogs({ logBytes: 2 ** 25, compaction: false, link: 'direct' });
-
-costs.after.each(() => logs.close());
+const costs = logs.suite('read costs');
 
 /** Resolves to the number of entry bytes copied while `body` runs. */
 async function bytesCopied(body: () => unknown): Promise<number> {

@@ -1,16 +1,16 @@
 /** No public method may ignore an argument, and every method must still work as a callback. */
+
 import { EventEmitter, once } from 'node:events';
 import { Readable } from 'node:stream';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { TangoLock } from '../../lock/tango-lock.ts';
 import { TangoSet } from '../../set/tango-set.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
-const test = suite('surplus arguments');
 const logs = new OpenedLogs({ compaction: false });
-test.after.each(() => logs.close());
+const test = logs.suite('surplus arguments');
 
 const INVALID = 'ERR_INVALID_ARGUMENT';
 const BYTES = Buffer.of(1);

@@ -1,14 +1,12 @@
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const TIMEOUT_MS = 20_000;
 
-const until = suite('until');
 const logs = new OpenedLogs({ logBytes: 1 << 20 });
-
-until.after.each(() => logs.close());
+const until = logs.suite('until');
 
 for (const link of ['mailbox', 'direct'] as const) {
   until(`resolves for existing data and for later changes by another client: ${link}`, async () => {

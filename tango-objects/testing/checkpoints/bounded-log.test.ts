@@ -2,10 +2,7 @@
  * Tests state in a size-limited log. State that fits can be updated indefinitely. State that does not fit
  * is rejected immediately, with the sizes in the error. Changes that shrink the state always succeed.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -15,20 +12,18 @@ import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.ts';
 import { IdlePlayback } from '../../../runtime/objects/playback/idle-playback.ts';
 import { IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
-const bounded = withCaseFilter(suite('bounded log'));
+const logs = new OpenedLogs();
+const bounded = logs.suite('bounded log');
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
-const logs = new OpenedLogs();
-
-bounded.after.each(() => logs.close());
 
 type Values = TangoMap<number, Uint8Array>;
 
@@ -275,24 +270,20 @@ inLongRun(bounded)(
     assert.is(await countRejected(map, 100, 400, 1000), 0);
     await checkStillWorks(tango, map);
     // An earlier version may have left a store in this state.
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-full-'));
-    try {
-      const diskOptions = { directory, durability: 'later' } as const;
-      const before = await logs.openWithThreads({
-        ...diskOptions,
-        logBytes: MIB,
-        entryBytesMax: 4096,
-      });
-      await full(before);
-      await before.close();
-      const after = await logs.openWithThreads(diskOptions);
-      const same: Values = await after.map('m');
-      assert.is(await countRejected(same, 100, 400, 1000), 0);
-      assert.is(same.size, 400);
-      await after.close();
-    } finally {
-      rmSync(directory, { recursive: true });
-    }
+    const directory = temporaryDirectory();
+    const diskOptions = { directory, durability: 'later' } as const;
+    const before = await logs.openWithThreads({
+      ...diskOptions,
+      logBytes: MIB,
+      entryBytesMax: 4096,
+    });
+    await full(before);
+    await before.close();
+    const after = await logs.openWithThreads(diskOptions);
+    const same: Values = await after.map('m');
+    assert.is(await countRejected(same, 100, 400, 1000), 0);
+    assert.is(same.size, 400);
+    await after.close();
   },
 );
 

@@ -1,17 +1,8 @@
-/**
- * Tests each safety rule of checkpoints and trims (protocol.md#checkpoint): entries between a mark and its
- * record, writers that do not announce their snapshot, and records whose parts precede them. `CASE=`
- * selects tests by name.
- *
- * The objects are counters whose changes carry keys, so the sum shows which records took effect.
- */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 import {
   attachScripted,
@@ -21,11 +12,9 @@ import {
   updateOf,
 } from '../support/scripted-tango.ts';
 
-const rules = withCaseFilter(suite('checkpoint rules'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, compaction: false, link: 'direct' });
+const rules = logs.suite('checkpoint rules');
 const [A, B, C] = [FIRST_OBJECT_ID, FIRST_OBJECT_ID + 1, FIRST_OBJECT_ID + 2];
-
-rules.after.each(() => logs.close());
 
 interface Fixture {
   readonly tango: Tango;

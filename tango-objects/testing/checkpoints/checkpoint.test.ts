@@ -2,23 +2,20 @@
  * Tests checkpoints, `forget()`, compaction, and changes that do not fit in one entry
  * (protocol.md#checkpoint, #large-changes).
  */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
-
-const checkpoints = withCaseFilter(suite('checkpoints'));
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const KIB = 1024;
 const logs = new OpenedLogs({ logBytes: 1024 * KIB, compaction: false });
-
-checkpoints.after.each(() => logs.close());
+const checkpoints = logs.suite('checkpoints');
 
 /** Writes a checkpoint and trims everything below it. */
 async function compact(tango: Tango): Promise<number> {

@@ -1,19 +1,16 @@
 /**
  * Tests the data limit and the trim rule, one rule per test. The matching mutants are in commit-mutants.ts.
  */
-import { suite } from 'uvu';
-import * as assert from 'uvu/assert';
-import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
 
-const rules = withCaseFilter(suite('compaction rules'));
+import * as assert from 'uvu/assert';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import type { Tango } from '../../tango.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const LOG_BYTES = 256 * 1024;
-const VALUE_BYTES = 2000;
 const logs = new OpenedLogs({ logBytes: LOG_BYTES, entryBytesMax: 4096, link: 'direct' });
-
-rules.after.each(() => logs.close());
+const rules = logs.suite('compaction rules');
+const VALUE_BYTES = 2000;
 
 /** Adds values to a map until a value is rejected. */
 async function filledMap() {

@@ -2,17 +2,17 @@
  * Tests how a thread follows other threads' writes. It skips objects that it has not opened and plays the
  * rest in the background, so that neither a read nor a newly attached thread has much to play.
  */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { IdlePlayback } from '../../../runtime/objects/playback/idle-playback.ts';
 import { EntryReader } from '../../../shared-memory/entry-reader.ts';
 import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock, ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
 const ENTRIES = 500;
@@ -20,10 +20,8 @@ const MANY = 20_000;
 /** The maximum number of entries that a newly attached thread may have to play. */
 const PLAYED_MAX = 8192;
 
-const following = withCaseFilter(suite('following'));
 const logs = new OpenedLogs({ logBytes: 16 * MIB, link: 'direct' });
-
-following.after.each(() => logs.close());
+const following = logs.suite('following');
 
 /** Resolves to the number of entry lookups while `body` runs. */
 async function countLookups(body: () => unknown): Promise<number> {

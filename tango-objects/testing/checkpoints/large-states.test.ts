@@ -1,8 +1,3 @@
-/**
- * Large states are encoded and restored incrementally, while the event loop runs and the objects keep
- * changing.
- */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { detachedObject } from '../../../runtime/objects/base/detached-binding.ts';
 import {
@@ -28,10 +23,8 @@ const TICKS_MIN = 5;
 /** Enlarges the elements of queues and lists, so that encoding them takes a while. */
 const PADDING = Array.from({ length: 20 }, (_, i) => i);
 
-const large = suite('large states');
 const logs = new OpenedLogs({ link: 'direct', logBytes: 64 << 20, compaction: false });
-
-large.after.each(() => logs.close());
+const large = logs.suite('large states');
 
 interface Kind {
   /** Adds the elements [from, to). `change` later modifies and deletes some of them. */

@@ -7,7 +7,6 @@
  *   between any two steps: a change, a deletion, another keeper, a lagging view, a thread death
  */
 
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
@@ -15,20 +14,18 @@ import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { RELOCATION_KEYS, type Update } from '../../../runtime/objects/records/record.ts';
 import { updateOf as encodedUpdate } from '../../../runtime/objects/records/record-writer.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { RELOCATE } from '../../map/map-operation.ts';
 import type { TangoLogMap } from '../../map/tango-log-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted, type ScriptedTango, updateOf } from '../support/scripted-tango.ts';
 
-const rules = withCaseFilter(suite('reference rules'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, compaction: false, link: 'direct' });
+const rules = logs.suite('reference rules');
 const M = FIRST_OBJECT_ID;
 const SET = 0;
 const DELETE = 3;
-
-rules.after.each(() => logs.close());
 
 type TextMap = TangoLogMap<string, string>;
 

@@ -1,18 +1,16 @@
 /** Tests the runtime's handling of tables: sharing, rebases and early checkpoints (protocol.md#tables). */
+
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { extname, join } from 'node:path';
+import { extname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { allocateTable, SharedTable } from '../../../shared-memory/shared-table.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { NumberTable } from './number-table.ts';
 import type { TableWorkerData } from './shared-tables-worker.ts';
@@ -23,10 +21,8 @@ const COUNT = 500;
 const WAIT_MS = 20_000;
 const WORKER = new URL(`./shared-tables-worker${extname(import.meta.url)}`, import.meta.url);
 
-const tables = withCaseFilter(suite('shared tables'));
 const logs = new OpenedLogs({ entryBytesMax: 1024, link: 'direct', actorThreads: 1 });
-
-tables.after.each(() => logs.close());
+const tables = logs.suite('shared tables');
 
 function range(from: number, to: number): number[] {
   return Array.from({ length: to - from }, (_, i) => from + i);
@@ -244,49 +240,39 @@ tables('writes no early checkpoint if the history needs the space', async () => 
 
 for (const processes of [false, true]) {
   tables(`close() writes a table for the next open: processes=${processes}`, async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-tables-'));
+    const directory = temporaryDirectory();
     const options: OpenOptions = { directory, processes, durability: 'later', logBytes: 2 ** 20 };
-    try {
-      const tango = await logs.openWithThreads(options);
-      const numbers = await numbersOf(tango);
-      await add(numbers, 0, 10 * COUNT);
-      await tango.checkpoint();
-      await add(numbers, 10 * COUNT, 12 * COUNT);
-      await logs.close();
-      const reopened = await numbersOf(await logs.openWithThreads(options));
-      assert.is(reopened.table.length, 12 * COUNT);
-      assert.equal(reopened.all(), range(0, 12 * COUNT));
-    } finally {
-      await logs.close();
-      rmSync(directory, { recursive: true });
-    }
+    const tango = await logs.openWithThreads(options);
+    const numbers = await numbersOf(tango);
+    await add(numbers, 0, 10 * COUNT);
+    await tango.checkpoint();
+    await add(numbers, 10 * COUNT, 12 * COUNT);
+    await logs.close();
+    const reopened = await numbersOf(await logs.openWithThreads(options));
+    assert.is(reopened.table.length, 12 * COUNT);
+    assert.equal(reopened.all(), range(0, 12 * COUNT));
   });
 }
 
 tables('after a restart, a new thread does not read the table from the file again', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-tables-'));
+  const directory = temporaryDirectory();
   const options: OpenOptions = { directory, durability: 'later', compaction: false };
-  try {
-    const first = await logs.openWithThreads(options);
-    await add(await numbersOf(first), 0, 10 * COUNT);
-    await first.checkpoint();
-    await logs.close();
-    const tango = await logs.openWithThreads(options);
-    const parts = (await numbersOf(tango)).table.byteLength / 1024;
-    const other = await logs.attach(tango);
-    const file = viewsOf(other).link.client.memory.file!;
-    const at = file.at.bind(file);
-    const read = new Set<number>();
-    file.at = (position, ignoresTrims) => {
-      read.add(position);
-      return at(position, ignoresTrims);
-    };
-    assert.equal((await numbersOf(other)).all(), range(0, 10 * COUNT));
-    assert.ok(read.size > 0 && read.size < parts / 2, `read=${read.size}, parts=${parts}`);
-  } finally {
-    await logs.close();
-    rmSync(directory, { recursive: true });
-  }
+  const first = await logs.openWithThreads(options);
+  await add(await numbersOf(first), 0, 10 * COUNT);
+  await first.checkpoint();
+  await logs.close();
+  const tango = await logs.openWithThreads(options);
+  const parts = (await numbersOf(tango)).table.byteLength / 1024;
+  const other = await logs.attach(tango);
+  const file = viewsOf(other).link.client.memory.file!;
+  const at = file.at.bind(file);
+  const read = new Set<number>();
+  file.at = (position, ignoresTrims) => {
+    read.add(position);
+    return at(position, ignoresTrims);
+  };
+  assert.equal((await numbersOf(other)).all(), range(0, 10 * COUNT));
+  assert.ok(read.size > 0 && read.size < parts / 2, `read=${read.size}, parts=${parts}`);
 });
 
 tables.run();

@@ -2,35 +2,23 @@
  * The size limit is a policy that rejects only growth. Without it, only memory or disk space limits the
  * log.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
-const sizeLimit = withCaseFilter(suite('size limit'));
+const logs = new OpenedLogs();
+const sizeLimit = logs.suite('size limit');
 
 const MIB = 2 ** 20;
 const SMALL = { logBytes: MIB / 4, entryBytesMax: 4096, link: 'direct' } as const;
 const VALUE = 'x'.repeat(1000);
-const logs = new OpenedLogs();
-let directory = '';
-
-sizeLimit.before.each(() => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-limit-'));
-});
-sizeLimit.after.each(async () => {
-  await logs.close();
-  rmSync(directory, { recursive: true });
-});
 
 /** Calls `add` until it fails with ERR_LOG_FULL. */
 async function fill(
@@ -169,7 +157,11 @@ sizeLimit('another thread takes over from a blocked checkpoint writer', async ()
 });
 
 sizeLimit('a store remembers its limit until Infinity removes it', async () => {
-  const limited = await logs.openWithThreads({ ...SMALL, directory, durability: 'later' });
+  const limited = await logs.openWithThreads({
+    ...SMALL,
+    directory: logs.directory,
+    durability: 'later',
+  });
   const map = await limited.map('m');
   const { count } = await fill((i) => map.set(i, VALUE));
   await limited.close();
@@ -178,7 +170,7 @@ sizeLimit('a store remembers its limit until Infinity removes it', async () => {
     [{ logBytes: Infinity }, 'none'],
     [{}, 'none'],
   ] as const) {
-    await using tango = await logs.openWithThreads({ ...options, directory });
+    await using tango = await logs.openWithThreads({ ...options, directory: logs.directory });
     const same = await tango.map('m');
     assert.ok(same.size >= count);
     assert.is(await codeOf(() => same.set(same.size, VALUE.repeat(3))), code);
@@ -187,7 +179,7 @@ sizeLimit('a store remembers its limit until Infinity removes it', async () => {
 
 inLongRun(sizeLimit)('without a limit, a log can exceed 256 MiB', async () => {
   const payload = new Uint8Array(60_000);
-  for (const options of [{}, { directory, durability: 'later' }] as const) {
+  for (const options of [{}, { directory: logs.directory, durability: 'later' }] as const) {
     await using tango = await logs.openWithThreads({
       ...options,
       replicas: 1,

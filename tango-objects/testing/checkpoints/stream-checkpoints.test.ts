@@ -1,7 +1,5 @@
 /** Tests stream checkpoints. An empty or incomplete one would hide objects from the next sequencer. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
@@ -12,6 +10,7 @@ import { clientOn } from '../../../runtime/log/thread-client.ts';
 import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
 import { smallLog } from '../../../runtime/simulation/small-log.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
@@ -112,7 +111,7 @@ for (const [name, parts] of Object.entries(CONCURRENT_CHECKPOINTS)) {
 checkpoints(
   'an empty stream checkpoint from an earlier version hides no streams after a restart or failover',
   async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-streams-'));
+    const directory = temporaryDirectory();
     const streamsOf = ({ handle }: Tango): number =>
       new LogMemory(handle.buffers).sequencer.streamsKnown;
     let tango = await open({ directory });
@@ -132,7 +131,6 @@ checkpoints(
       assert.is((await tango.map('m')).get('x'), 1);
     } finally {
       await tango.close();
-      rmSync(directory, { recursive: true });
     }
   },
 );

@@ -1,10 +1,11 @@
 /** A worker that makes a change while it holds a lock, or after it has lost the lock. */
+
 import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
 import { blockUntilNotified } from '../../../shared-memory/testing/block.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { attach } from '../../tango.ts';
-import { codeOf } from '../support/opened-logs.ts';
 
 export interface LockWriterData {
   readonly handle: TangoHandle;

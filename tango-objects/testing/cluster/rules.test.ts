@@ -2,6 +2,7 @@
  * Tests that single-process guarantees still hold when several processes share the log, one guarantee per
  * test.
  */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
@@ -12,10 +13,10 @@ import { openInThread } from '../../../runtime/testing/in-thread-log.ts';
 import { firstIncarnation } from '../../../shared-memory/process-table.ts';
 import { setTimeout } from '../../../shared-memory/real-time.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import { attach, Tango } from '../../tango.ts';
-import { codeOf } from '../support/opened-logs.ts';
 
 const SHAPE = { logBytes: 2 ** 20, entryBytesMax: 4096, backpointers: 4 };
 

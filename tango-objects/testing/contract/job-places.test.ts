@@ -4,14 +4,12 @@
  */
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Job } from '../../jobs/job.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { attach } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import { feedOf } from './contract-cases.ts';
 import { LOCATIONS, LogLocations } from './places.ts';
@@ -21,16 +19,15 @@ const KEPT = { keepMs: 600_000, backoffMs: 1, jitter: 0.5 };
 const GROUPED = ['killed', 'postponed', 'hangs', 'fails', 'last'];
 const WORKER = new URL(`./job-places-worker${extname(import.meta.url)}`, import.meta.url);
 
-const all = withCaseFilter(suite('job places'));
 const logs = new OpenedLogs({
   logBytes: 2 ** 26,
   actorThreads: 1,
   compaction: false,
   link: 'direct',
 });
+const all = logs.suite('job places');
 const places = new LogLocations();
 
-all.after.each(() => logs.close());
 all.after(() => places.close());
 
 for (const place of LOCATIONS) {

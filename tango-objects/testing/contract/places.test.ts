@@ -7,7 +7,6 @@ import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import fc from 'fast-check';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
@@ -15,7 +14,6 @@ import type { JobChange } from '../../jobs/job-change.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { TangoLock } from '../../lock/tango-lock.ts';
 import { attach, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import { CONTRACT_CASES, exportOf, feedOf } from './contract-cases.ts';
 import { ContractFixture } from './contract-fixture.ts';
@@ -43,17 +41,16 @@ const PERMITS = 3;
 const WAIT_MS_MAX = 120_000;
 const WORKER = new URL(`./holder-worker${extname(import.meta.url)}`, import.meta.url);
 
-const all = withCaseFilter(suite('places'));
-const test = inLongRun(all);
 const logs = new OpenedLogs({
   logBytes: 2 ** 26,
   actorThreads: 1,
   compaction: false,
   link: 'direct',
 });
+const all = logs.suite('places');
+const test = inLongRun(all);
 const places = new LogLocations();
 
-all.after.each(() => logs.close());
 all.after(() => places.close());
 
 /**

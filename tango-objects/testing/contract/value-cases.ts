@@ -1,8 +1,9 @@
 /** Checks that an object either returns an application value unchanged or rejects it. */
+
 import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf } from '../support/opened-logs.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { ContractFixture } from './contract-fixture.ts';
 import { Caller, expectSame, type ObjectContract, type ValueSlot } from './object-contract.ts';
 

@@ -1,34 +1,31 @@
 /** `close()` on an on-disk log must make every acknowledged change durable, or reject. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { journalThread } from '../../../actors/placement.ts';
 import { JOURNAL_ENDED } from '../../../actors/sequencer.ts';
 import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { sleep, until } from '../../../shared-memory/testing/within.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { attach, open, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, viewsOf } from '../support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const CHANGES = 100;
 /** Longer than the time that the other actor threads get to stop. */
 const SLOW_SYNC_MS = 2500;
 
-const closing = withCaseFilter(suite('closing a log on disk'));
-let directory = '';
-
-closing.before.each(() => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-closing-'));
-});
-closing.after.each(() => rmSync(directory, { recursive: true }));
+const logs = new OpenedLogs();
+const closing = logs.suite('closing a log on disk');
 
 function openLater(): Promise<Tango> {
-  return open({ directory, durability: 'later', logBytes: 2 ** 22, entryBytesMax: 4096 });
+  return open({
+    directory: logs.directory,
+    durability: 'later',
+    logBytes: 2 ** 22,
+    entryBytesMax: 4096,
+  });
 }
 
 async function write(tango: Tango): Promise<void> {
@@ -37,7 +34,7 @@ async function write(tango: Tango): Promise<void> {
 }
 
 async function storedChanges(): Promise<number> {
-  await using tango = await open({ directory });
+  await using tango = await open({ directory: logs.directory });
   return (await tango.map('orders')).size;
 }
 

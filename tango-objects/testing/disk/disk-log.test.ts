@@ -1,11 +1,11 @@
 /** Tests on-disk logs: everything acknowledged in one run must be present in the next run. */
+
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, statSync } from 'node:fs';
 import { extname, join } from 'node:path';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { DiskStats } from '../../../runtime/stats/tango-stats.ts';
 import { BATCH_HEADER_BYTES } from '../../../runtime/store/batch.ts';
 import { BatchWriter } from '../../../runtime/store/batch-writer.ts';
@@ -16,27 +16,16 @@ import { StoreScanner } from '../../../runtime/store/store-scanner.ts';
 import { AttachedWorker } from '../../../runtime/testing/attached-worker.ts';
 import { IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { block } from '../../../shared-memory/testing/block.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
-const diskLog = suite('a log on disk');
-const opened: Tango[] = [];
-let directory = '';
+const logs = new OpenedLogs();
+const diskLog = logs.suite('a log on disk');
 
-diskLog.before.each(() => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-disk-'));
-});
-
-diskLog.after.each(async () => {
-  for (const tango of opened.splice(0)) await tango.close();
-  rmSync(directory, { recursive: true });
-});
-
-async function openStoreLog(options: Parameters<typeof open>[0] = {}): Promise<Tango> {
-  const tango = await open({ directory, ...options });
-  opened.push(tango);
-  return tango;
+function openStoreLog(options?: OpenOptions): Promise<Tango> {
+  return logs.openWithThreads({ directory: logs.directory, ...options });
 }
 
 const DEADLINE_MS = 30_000;
@@ -63,10 +52,10 @@ inLongRun(diskLog)('opens on a full disk, even if it has to free space', async (
   await first.close();
   losePositions(Math.floor(slots.count * 0.6));
   // Limit the child process to the file's current size.
-  const blocks = Math.ceil(statSync(join(directory, 'log')).size / 1024);
+  const blocks = Math.ceil(statSync(join(logs.directory, 'log')).size / 1024);
   const program = `
     const { open } = await import('${new URL(`../../../index${extname(import.meta.url)}`, import.meta.url)}');
-    const map = await (await open({ directory: '${directory}' })).map('numbers');
+    const map = await (await open({ directory: '${logs.directory}' })).map('numbers');
     const change = map.set('more', new Uint8Array(60_000));
     console.log(map.get('one'), await change.catch(({ code }) => code));
     process.exit();`;
@@ -82,7 +71,7 @@ diskLog(
   "persists all changes of a program that exits without close(), with durability 'later'",
   async () => {
     const { href } = new URL(`../../../index${extname(import.meta.url)}`, import.meta.url);
-    const args = ['--input-type=module', '-e', UNCLOSED, href, directory];
+    const args = ['--input-type=module', '-e', UNCLOSED, href, logs.directory];
     const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
     assert.is(status, 0, stderr);
     const map = await (await openStoreLog()).map<number | string, string>('numbers');
@@ -93,12 +82,12 @@ diskLog(
 
 diskLog('restores entries at the same positions and preserves trims', async () => {
   const first = await openStoreLog();
-  assert.equal(readdirSync(directory).sort(), ['lock', 'log']);
+  assert.equal(readdirSync(logs.directory).sort(), ['lock', 'log']);
   const acknowledged = [];
   for (const text of ['-', 'a', 'b', 'c']) acknowledged.push(await first.log.append(bytes(text)));
   await first.log.trimPrefix(acknowledged[1]);
   await first.close();
-  assert.equal(readdirSync(directory), ['log']);
+  assert.equal(readdirSync(logs.directory), ['log']);
   const { log } = await openStoreLog();
   const texts = [];
   for (const position of acknowledged) {
@@ -117,7 +106,7 @@ inLongRun(diskLog)(
     await namespace.create('/leader', 'me', { ephemeral: true });
     const hold = await (await tango.lock('l')).acquire();
     // A backup has the same content as the store of a killed process.
-    const copy = join(directory, 'copy');
+    const copy = join(logs.directory, 'copy');
     await tango.backup(copy);
     const next = await openStoreLog({ directory: copy });
     assert.is((await next.namespace('n')).exists('/leader'), undefined);
@@ -227,15 +216,15 @@ inLongRun(diskLog)(
 
 inLongRun(diskLog)('close() waits for a backup that is just starting', async () => {
   const tango = await openStoreLog();
-  const ended = codeOf(() => tango.backup(join(directory, 'copy')));
+  const ended = codeOf(() => tango.backup(join(logs.directory, 'copy')));
   await tango.close();
   assert.is(await ended, 'none');
-  assert.equal(readdirSync(join(directory, 'copy')), ['log']);
+  assert.equal(readdirSync(join(logs.directory, 'copy')), ['log']);
 });
 
 inLongRun(diskLog)('keeps its directory when the working directory changes', async () => {
   const before = process.cwd();
-  process.chdir(directory);
+  process.chdir(logs.directory);
   try {
     const tango = await openStoreLog({ directory: 'store' });
     process.chdir(before);
@@ -265,7 +254,7 @@ diskLog('resolves calls in call order', async () => {
 
 inLongRun(diskLog)('reports disk statistics', async () => {
   const tango = await openStoreLog();
-  const sizeOfFile = () => statSync(join(directory, 'log')).size;
+  const sizeOfFile = () => statSync(join(logs.directory, 'log')).size;
   assert.is(diskStatsOf(tango).recovered?.positions, 0);
   assert.is(diskStatsOf(tango).fileBytes, sizeOfFile());
   const position = await tango.log.append(bytes('a'));
@@ -281,13 +270,14 @@ inLongRun(diskLog)('reports disk statistics', async () => {
 
 for (const isOnDisk of someOf([true, false], 1)) {
   diskLog(`a backup of a log ${isOnDisk ? 'on disk' : 'in memory'} opens as a store`, async () => {
-    const source = await open(isOnDisk ? { directory: join(directory, 'source') } : {});
-    opened.push(source);
+    const source = logs.add(
+      await open(isOnDisk ? { directory: join(logs.directory, 'source') } : {}),
+    );
     const map = await source.map<number, string>('numbers');
     for (let i = 0; i < 500; i++) void map.set(i, `${i}`);
     await source.checkpoint();
     await source.log.append(bytes('after the checkpoint'));
-    const copy = join(directory, 'copy');
+    const copy = join(logs.directory, 'copy');
     const backup = source.backup(copy);
     for (let i = 0; i < 50; i++) void map.set(-1, `${i}`);
     const end = await backup;
@@ -307,7 +297,7 @@ for (const isOnDisk of someOf([true, false], 1)) {
  * wrote.
  */
 function losePositions(count: number): void {
-  const { file, shape } = openStore(new DiskFolder(directory)) as StoreFile;
+  const { file, shape } = openStore(new DiskFolder(logs.directory)) as StoreFile;
   const { end, threads } = new StoreScanner(file, 'log', shape).read();
   const nothing = new BatchWriter(BATCH_HEADER_BYTES);
   nothing.begin(BATCH_HEADER_BYTES);
@@ -334,7 +324,7 @@ for (const durability of someOf(['later', 'commit'] as const, 1)) {
     const tango = await openStoreLog({ durability });
     const map = await tango.map<string, number>('numbers');
     await map.set('one', 1);
-    const copy = join(directory, 'copy');
+    const copy = join(logs.directory, 'copy');
     const calls = [tango.flush(), tango.backup(copy)];
     await tango.close();
     await within(DEADLINE_MS, 'what was called before close()', Promise.all(calls));
@@ -350,7 +340,7 @@ diskLog('rejects unsafe trims, reconfigurations and backups', async () => {
   assert.is(await codeOf(withoutObjects), 'ERR_UNSUPPORTED');
   const withoutSequencer = tango.log.reconfigure({ sequencer: 'none' });
   assert.is(await codeOf(() => withoutSequencer), 'ERR_INVALID_ARGUMENT');
-  assert.is(await codeOf(() => tango.backup(directory)), 'ERR_LOCKED');
+  assert.is(await codeOf(() => tango.backup(logs.directory)), 'ERR_LOCKED');
   assert.is(await codeOf(() => tango.backup('')), 'ERR_INVALID_ARGUMENT');
 });
 

@@ -1,15 +1,16 @@
 /** Tests stores under a quota, which statfs() does not show, and on a disk that rejects even overwrites. */
+
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 
 const quota = withCaseFilter(suite('disk quota'));
-const root = mkdtempSync(join(tmpdir(), 'tangolog-disk-quota-'));
+const root = temporaryDirectory();
 const library = join(root, 'quota.so');
 const canPreload = process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0;
 const test = canPreload ? inLongRun(quota) : quota.skip;
@@ -63,10 +64,9 @@ quota.before(() => {
   writeFileSync(join(root, 'quota.c'), LIBRARY);
   execFileSync('cc', ['-shared', '-fPIC', '-o', library, join(root, 'quota.c')]);
 });
-quota.after(() => rmSync(root, { recursive: true }));
 
 /** Runs a program in the directory `cwd`, and returns the lines of its output. */
-function run(program: string, options: object, cwd = mkdtempSync(join(root, 'run-'))): string[] {
+function run(program: string, options: object, cwd = temporaryDirectory()): string[] {
   const { href } = new URL(`../../../index${extname(import.meta.url)}`, import.meta.url);
   const args = ['--input-type=module', '-e', PRELUDE + program, href, JSON.stringify(options)];
   const env = { ...process.env, LD_PRELOAD: library, UV_USE_IO_URING: '0' };
@@ -147,7 +147,7 @@ for (const processes of [false, true]) {
 
   for (const ending of ['await tango.close()', 'process.exit()']) {
     test(`${kind} opens if even overwrites fail, after ${ending}`, () => {
-      const cwd = mkdtempSync(join(root, 'run-'));
+      const cwd = temporaryDirectory();
       const opening = `const tango = await open(options);
         const map = await tango.map('m');`;
       const setKey = (key: number): string => `await retried(() => map.set(${key}, 'v${key}'));`;

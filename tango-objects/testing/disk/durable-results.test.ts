@@ -1,28 +1,25 @@
 /** A result from an on-disk log must depend only on durable data (protocol.md#durable). */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const ROUNDS = 5;
 const DEADLINE_MS = 10_000;
 
 const durableResults = withCaseFilter(suite('durable results'));
 const logs = new OpenedLogs();
-const directory = mkdtempSync(join(tmpdir(), 'tangolog-results-'));
+const directory = temporaryDirectory();
 
-durableResults.after(async () => {
-  await logs.close();
-  rmSync(directory, { recursive: true });
-});
+durableResults.after(() => logs.close());
 
 durableResults('a lock passes to the next holder only after the release is durable', async () => {
   const tango = await logs.openWithThreads({ directory, logBytes: 2 ** 20, entryBytesMax: 4096 });

@@ -1,16 +1,16 @@
 /** After a failed sync, every kind of change gets ERR_DISK_FAILED, in every thread and process. */
+
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 30_000;
 const FAILED = 'ERR_DISK_FAILED';
@@ -26,12 +26,11 @@ const opened: Tango[] = [];
 let folder = '';
 
 failedDisk.before.each(() => {
-  folder = fs.mkdtempSync(join(tmpdir(), 'tangolog-failed-'));
+  folder = temporaryDirectory();
 });
 
 failedDisk.after.each(async () => {
   for (const tango of opened.splice(0).reverse()) await codeOf(() => tango.close());
-  fs.rmSync(folder, { recursive: true });
 });
 
 async function openStore(processes: boolean, durability: Durability = 'commit'): Promise<Tango> {

@@ -1,24 +1,22 @@
 /**
  * Tests a store on a nearly full disk: growth is rejected, reads and deletions work, and the file shrinks.
  */
+
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { statSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
 const fullDisk = suite('full disk');
-const directory = mkdtempSync(join(tmpdir(), 'tangolog-full-disk-'));
+const directory = temporaryDirectory();
 const logs = new OpenedLogs();
 
-fullDisk.after(async () => {
-  await logs.close();
-  rmSync(directory, { recursive: true });
-});
+fullDisk.after(() => logs.close());
 
 /** Runs a program that cannot make a file larger than `kibibytes`, and returns its output. */
 function runLimited(program: string, store: string, kibibytes: number): string {
@@ -53,7 +51,7 @@ const REMOVALS = {
 
 for (const [what, removal] of Object.entries(REMOVALS)) {
   inLongRun(fullDisk)(`opens a full store, and accepts new keys after ${what}`, () => {
-    const store = mkdtempSync(join(directory, 'full-'));
+    const store = temporaryDirectory();
     assert.is(runLimited(FILL, store, 24 * 1024), 'ERR_DISK_FULL\n');
     const program = `${OPEN}
       console.log(map.get(1).length);
@@ -72,7 +70,7 @@ const LONG_KEY = `const keyOf = (i) => String(i).padEnd(500, 'k');`;
  * the disk.
  */
 function storeOnFullDisk(count: number, durability: 'commit' | 'later') {
-  const store = mkdtempSync(join(directory, 'taken-'));
+  const store = temporaryDirectory();
   const program = `${OPEN}${LONG_KEY}
     for (let i = 0; i < ${count}; i++)
       tango.transactSync(() => map.setSync(keyOf(i), value), { durability: '${durability}' });
@@ -106,7 +104,7 @@ inLongRun(fullDisk)('starts no checkpoint on a full disk if it would barely fit'
 });
 
 inLongRun(fullDisk)('accepts clear() once deletions have used up the reserve, and shrinks', () => {
-  const store = mkdtempSync(join(directory, 'reserve-'));
+  const store = temporaryDirectory();
   // A log without checkpoints has no history to drop.
   const fill = `${OPEN.replace('directory:', 'compaction: false, directory:')}${LONG_KEY}
     await Promise.all(Array.from({ length: 4000 }, (_, i) => map.set(keyOf(i), value)));
@@ -127,7 +125,7 @@ inLongRun(fullDisk)('accepts clear() once deletions have used up the reserve, an
 
 /** Creates a closed store in which 800 keys were each written ten times. */
 async function storeWithHistory() {
-  const store = mkdtempSync(join(directory, 'history-'));
+  const store = temporaryDirectory();
   const tango = await logs.openWithThreads({ directory: store });
   const map = await tango.map<number, string>('m');
   for (let round = 0; round < 10; round++) {

@@ -1,18 +1,19 @@
 /** Tests stores and tools on a disk that rejects every write, or the creation of every file and folder. */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { Peer } from '../processes/peer.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 
 const noSpace = withCaseFilter(suite('a disk without any space'));
-const root = mkdtempSync(join(tmpdir(), 'tangolog-no-space-'));
+const root = temporaryDirectory();
 const library = join(root, 'no-space.so');
 const canPreload = process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0;
 const test = canPreload ? inLongRun(noSpace) : noSpace.skip;
@@ -70,7 +71,6 @@ noSpace.after.each(async () => {
   await Promise.all(peers.splice(0).map((peer) => peer.kill()));
   setLimits();
 });
-noSpace.after(() => rmSync(root, { recursive: true }));
 
 function setLimits(...limits: ('no-writes' | 'no-files')[]): void {
   for (const flag of ['no-writes', 'no-files']) rmSync(join(root, flag), { force: true });

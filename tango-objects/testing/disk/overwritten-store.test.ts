@@ -1,23 +1,14 @@
 /** If the file of an open store is overwritten in place, the log rejects changes, and does not crash. */
-import {
-  closeSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { closeSync, openSync, readFileSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 30_000;
 const CHANGES = 20;
@@ -29,13 +20,12 @@ let folder = '';
 let path = '';
 
 overwritten.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-overwritten-'));
+  folder = temporaryDirectory();
   path = join(folder, 'store', 'log');
 });
 
 overwritten.after.each(async () => {
   await closeAll();
-  rmSync(folder, { recursive: true });
 });
 
 async function closeAll(): Promise<void> {

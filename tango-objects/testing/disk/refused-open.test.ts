@@ -1,8 +1,8 @@
 /**
  * A rejected `open()` must leave every byte of a store unchanged, and a store never records a smaller size.
  */
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -13,8 +13,8 @@ import { lockDirectory } from '../../../runtime/store/directory-lock.ts';
 import { ReadOnlyStore } from '../../../runtime/store/read-only-store.ts';
 import { FORMAT } from '../../../runtime/store/store-shape.ts';
 import type { TangoParts } from '../../../runtime/tango-handle.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { open, Tango } from '../../tango.ts';
-import { codeOf } from '../support/opened-logs.ts';
 import {
   abortedAtNextThread,
   digestsIn,
@@ -34,7 +34,7 @@ let folder = '';
 let directory = '';
 
 rejectedOpen.before(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-refused-'));
+  folder = temporaryDirectory();
   directory = join(folder, 'store');
   const made = join(folder, 'made');
   const tango = await open({ ...MADE, directory: made, durability: 'later' });
@@ -48,8 +48,6 @@ rejectedOpen.before.each(() => {
   rmSync(directory, { recursive: true, force: true });
   cpSync(join(folder, 'made'), directory, { recursive: true });
 });
-
-rejectedOpen.after(() => rmSync(folder, { recursive: true }));
 
 function openWith(options: OpenOptions): Promise<Tango> {
   return open({ directory, ...options });

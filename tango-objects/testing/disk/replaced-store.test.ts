@@ -2,20 +2,13 @@
  * If a store is deleted or replaced while it is open, the log must report an error instead of acknowledging
  * changes.
  */
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  unlinkSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { cpSync, mkdirSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 
@@ -28,14 +21,13 @@ let directory = '';
 let backup = '';
 
 replacedStore.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-replaced-'));
+  folder = temporaryDirectory();
   directory = join(folder, 'data');
   backup = join(folder, 'backup');
 });
 
 replacedStore.after.each(async () => {
   for (const tango of opened.splice(0)) await tango.close();
-  rmSync(folder, { recursive: true });
 });
 
 async function openStore(path = directory, processes = false): Promise<Tango> {

@@ -3,12 +3,10 @@
  * file.
  */
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
@@ -18,7 +16,6 @@ import { STORE_NAME } from '../../../runtime/store/store-file.ts';
 import { readHeader } from '../../../runtime/store/store-shape.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import {
   assertBytes,
@@ -36,21 +33,11 @@ const STEPS = amount('STEPS', { short: 240, long: 1500 });
 const WINDOW_STEPS = 110;
 const WORKER = new URL(`./window-worker${extname(import.meta.url)}`, import.meta.url);
 
-const window = withCaseFilter(suite('the memory window of a store'));
 const logs = new OpenedLogs({ durability: 'later' });
-let folder = '';
-
-window.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-window-'));
-});
-
-window.after.each(async () => {
-  await logs.close();
-  rmSync(folder, { recursive: true });
-});
+const window = logs.suite('the memory window of a store');
 
 function openStore(options: OpenOptions = {}): Promise<Tango> {
-  return logs.openWithThreads({ directory: join(folder, 'store'), ...options });
+  return logs.openWithThreads({ directory: join(logs.directory, 'store'), ...options });
 }
 
 async function reopen(tango: Tango, options?: OpenOptions): Promise<Tango> {
@@ -63,7 +50,7 @@ function assertEvicted(tango: Tango, position: number): void {
 }
 
 function storeFile(): string {
-  return join(folder, 'store', STORE_NAME);
+  return join(logs.directory, 'store', STORE_NAME);
 }
 
 /** Flips a byte in the last value with that label, and returns its offset in the file. */
@@ -125,7 +112,7 @@ for (const link of LINKS) {
 window('a backup includes the old history', async () => {
   const tango = await openStore();
   const steps = await writeHistory(tango, STEPS);
-  const directory = join(folder, 'backup');
+  const directory = join(logs.directory, 'backup');
   await tango.backup(directory);
   await checkHistory(await openStore({ directory }), steps);
 });
@@ -187,7 +174,7 @@ window('damage in old history is reported when it is read, and can be trimmed aw
   );
   await assertCorrupt(positionsOf(tango), offset);
   assert.is((await tango.log.read(steps[STEPS / 2])).kind, 'data');
-  await assertCorrupt(tango.backup(join(folder, 'backup')), offset);
+  await assertCorrupt(tango.backup(join(logs.directory, 'backup')), offset);
   const lines = [];
   for await (const line of tango.export()) lines.push(line);
   assert.ok(lines.some((line) => line.includes('"value"')));

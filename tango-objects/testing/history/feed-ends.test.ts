@@ -1,19 +1,18 @@
 /** Tests how loops over feeds terminate. */
+
 import { getEventListeners } from 'node:events';
 import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 10_000;
 const DONE = { done: true, value: undefined };
 const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
-const feeds = suite('ending feeds');
-
-feeds.after.each(() => logs.close());
+const feeds = logs.suite('ending feeds');
 
 /** Returns every kind of endless feed, positioned at the tail. */
 async function endless(

@@ -2,28 +2,26 @@
  * Tests the `historyBytes` option: how much history the log retains, and how open feeds and snapshots
  * extend it.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { collectGarbage } from '../support/heap-bytes.ts';
-import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
 const DEADLINE_MS = 30_000;
 const ROUNDS = 4;
 const KEYS = 10;
 
-const history = withCaseFilter(suite('historyBytes'));
 const logs = new OpenedLogs({ historyBytes: 0 });
-
-history.after.each(() => logs.close());
+const history = logs.suite('historyBytes');
 
 /** Writes ROUNDS × KEYS changes, and a checkpoint after each round. */
 async function churn(tango: Tango): Promise<void> {

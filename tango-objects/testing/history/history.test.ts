@@ -1,17 +1,15 @@
 /** Tests historical views and change feeds (protocol.md#history). */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import type { Change } from '../../../runtime/objects/history/change-feed.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
+import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 10_000;
-const history = withCaseFilter(suite('history'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, compaction: false, link: 'direct' });
-
-history.after.each(() => logs.close());
+const history = logs.suite('history');
 
 function transfer(map: TangoMap<string, number>, from: string, to: string, amount: number): void {
   map.setSync(from, (map.get(from) ?? 0) - amount);

@@ -1,8 +1,6 @@
 /** A backup or export must be a consistent snapshot or fail, regardless of concurrent trims. */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { suite } from 'uvu';
+
+import { readdirSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { MemoryBackendClient } from '../../../runtime/backends/memory-backend.ts';
 import { EntryAppends } from '../../../runtime/log/append-entry.ts';
@@ -10,25 +8,16 @@ import { AFTER_PAUSE, type Procedure } from '../../../runtime/log/procedure.ts';
 import { trimBelow, trimEntry } from '../../../runtime/log/requested-trim.ts';
 import { backUp } from '../../../runtime/store/backup.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 /** Enough for several batches of a backup. */
 const ENTRIES = 300;
 const PADDING = 'x'.repeat(3000);
 
-const backups = withCaseFilter(suite('backups and trims'));
 const logs = new OpenedLogs({ logBytes: 2 ** 23, entryBytesMax: 4096, compaction: false });
-let directory = '';
-
-backups.before.each(() => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-backups-'));
-});
-backups.after.each(async () => {
-  await logs.close();
-  rmSync(directory, { recursive: true });
-});
+const backups = logs.suite('backups and trims');
 
 /** Runs a backup in which `interfere` runs at the first pause of each attempt. */
 function backUpWith(
@@ -44,7 +33,7 @@ function backUpWith(
     return step.value;
   }
   const backend = new MemoryBackendClient(client.memory);
-  return backUp({ client, holds, backend, run: (copy) => run(interfered(copy)) }, directory);
+  return backUp({ client, holds, backend, run: (copy) => run(interfered(copy)) }, logs.directory);
 }
 
 async function fillWithCounter(tango: Tango, count = ENTRIES): Promise<void> {
@@ -66,7 +55,7 @@ backups('a backup restarts if a prefix trim overtakes it', async () => {
   await fillWithCounter(tango);
   const covered = await tango.checkpoint();
   await backUpWith(tango, () => trimBelow(viewsOf(tango).client, covered));
-  await using copy = await open({ directory });
+  await using copy = await open({ directory: logs.directory });
   assert.is((await copy.counter('counter')).value, ENTRIES);
 });
 
@@ -78,7 +67,7 @@ backups('a backup restarts if the prefix is trimmed while it counts trimmed entr
   const covered = await tango.checkpoint();
   for (let i = 0; i < 5000; i++) tango.log.appendSync(new Uint8Array(1));
   await backUpWith(tango, () => trimBelow(viewsOf(tango).client, covered));
-  await using copy = await open({ directory });
+  await using copy = await open({ directory: logs.directory });
   assert.is(await codeOf(() => copy.at(covered - 1)), 'ERR_TRIMMED', 'the copy knows of the trim');
   assert.is((await copy.counter('counter')).value, 1000);
 });
@@ -97,7 +86,7 @@ backups('a backup restarts if a single entry is trimmed before it is copied', as
     });
     yield* trimEntry(client, ENTRIES - 1);
   });
-  await using copy = await open({ directory });
+  await using copy = await open({ directory: logs.directory });
   assert.ok(copy.log.tailSync() > moved, 'the copy has the value');
   const kinds = [7, ENTRIES - 1, moved].map((position) => copy.log.readSync(position).kind);
   assert.equal(kinds, ['trimmed', 'trimmed', 'data']);
@@ -112,7 +101,7 @@ backups('a backup ignores trims of entries that it has already copied', async ()
     yield* trimEntry(viewsOf(tango).client, 5);
     yield* trimBelow(viewsOf(tango).client, 3);
   });
-  await using copy = await open({ directory });
+  await using copy = await open({ directory: logs.directory });
   assert.equal(
     [attempts, copy.log.readSync(0).kind, copy.log.readSync(5).kind],
     [1, 'data', 'data'],
@@ -125,7 +114,7 @@ backups('a backup fails and leaves no files if trims overtake every attempt', as
   const { client, holds } = viewsOf(tango);
   const backup = backUpWith(tango, (attempt) => trimEntry(client, ENTRIES - 1 - attempt));
   assert.is(await codeOf(() => backup), 'ERR_TRIMMED');
-  assert.equal(readdirSync(directory), []);
+  assert.equal(readdirSync(logs.directory), []);
   assert.ok(holds.isEmpty);
 });
 

@@ -1,18 +1,16 @@
 /** A client that follows part of the log gets ERR_TRIMMED only if a trim removed something from that part. */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 
-const trimmed = withCaseFilter(suite('trimmed feeds'));
 const logs = new OpenedLogs({ logBytes: 4 << 20, compaction: false });
-
-trimmed.after.each(() => logs.close());
+const trimmed = logs.suite('trimmed feeds');
 
 /** Changes another object, then trims everything so far. */
 async function othersAndTrim(tango: Tango): Promise<void> {

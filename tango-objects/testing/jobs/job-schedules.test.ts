@@ -1,14 +1,16 @@
 /** Tests wrong clocks, schedules that cannot be evaluated, and outcomes at the data limit. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { EXPIRED } from '../../export/class-lines.ts';
 import { classOfLine } from '../../export/classes.ts';
 import type { Job } from '../../jobs/job.ts';
 import { checkTimeZone } from '../../jobs/job-cron.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const TIMEOUT_MS = 20_000;
 const DAY = 86_400_000;

@@ -2,6 +2,7 @@
  * Tests jobs that are deleted, crash their threads, throw after finishing, or face clock jumps or a slow
  * disk.
  */
+
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
@@ -13,13 +14,14 @@ import { FaultyProxy } from '../../../runtime/cluster/testing/faulty-proxy.ts';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { classOfLine } from '../../export/classes.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { Tango } from '../../tango.ts';
 import { LOCATIONS, LogLocations } from '../contract/places.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { JobThread } from './job-threads.ts';
 
 const TIMEOUT_MS = 20_000;

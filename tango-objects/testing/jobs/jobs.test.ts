@@ -1,21 +1,20 @@
 /**
  * Tests threads that work on jobs, and what happens to the jobs when the threads fail, exit or are killed.
  */
+
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { TangoJobs } from '../../jobs/tango-jobs.ts';
 import type { Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import type { JobsWorkerConfig } from './jobs-worker.ts';
 
 const TIMEOUT_MS = 20_000;
@@ -228,28 +227,24 @@ test('close() releases running jobs, and drain() waits for them', async () => {
 });
 
 test('jobs survive a restart', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-jobs-'));
-  try {
-    const before = await logs.openWithThreads({ directory });
-    const jobs = await before.jobs<string>('jobs');
-    await jobs.add('a', { key: 'a', backoffMs: 1 });
-    await jobs.add('b', { key: 'b' });
-    await start(before, 'hold', 1);
-    await jobs.drain({ timeoutMs: 1 });
-    await before.close();
-    const after = await logs.openWithThreads({ directory });
-    const again = await after.jobs<string>('jobs');
-    const seen: string[] = [];
-    await workUntil(
-      again,
-      ({ data }) => void seen.push(data),
-      () => after.until(isEmpty(again)),
-    );
-    assert.equal(seen.sort(), ['a', 'b']);
-    await after.close();
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = temporaryDirectory();
+  const before = await logs.openWithThreads({ directory });
+  const jobs = await before.jobs<string>('jobs');
+  await jobs.add('a', { key: 'a', backoffMs: 1 });
+  await jobs.add('b', { key: 'b' });
+  await start(before, 'hold', 1);
+  await jobs.drain({ timeoutMs: 1 });
+  await before.close();
+  const after = await logs.openWithThreads({ directory });
+  const again = await after.jobs<string>('jobs');
+  const seen: string[] = [];
+  await workUntil(
+    again,
+    ({ data }) => void seen.push(data),
+    () => after.until(isEmpty(again)),
+  );
+  assert.equal(seen.sort(), ['a', 'b']);
+  await after.close();
 });
 
 test(`every job takes effect exactly once, KILLS=${KILLS} JOBS=${JOBS}`, async () => {

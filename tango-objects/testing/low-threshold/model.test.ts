@@ -8,14 +8,11 @@ import { once } from 'node:events';
 import { extname } from 'node:path';
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import { Random } from '../../../actors/simulation/random.ts';
 import { amount, IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { LogLocations } from '../contract/places.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { changesOf } from '../support/map-kinds.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import {
@@ -47,13 +44,10 @@ interface Client {
   readonly collection: Collection;
 }
 
-const models = withCaseFilter(suite('models with tables'));
 const logs = new OpenedLogs();
-const places = new LogLocations();
+const models = logs.suite('models with tables');
 
 models.before(() => setTableThreshold(THRESHOLD_BYTES));
-models.after.each(() => logs.close());
-models.after(() => places.close());
 
 /** Makes random changes to a collection and its model. */
 class ModelRun {
@@ -157,7 +151,7 @@ class ModelRun {
 for (const kind of KINDS) {
   models(`a ${kind} matches its model through rebases and restarts, SEED=${SEED}`, async () => {
     const run = new ModelRun(kind);
-    const options = { directory: places.newDirectory(), durability: 'later' } as const;
+    const options = { directory: logs.directory, durability: 'later' } as const;
     const clientOf = async (tango: Tango) => ({
       tango,
       collection: await openCollection(tango, kind),

@@ -2,26 +2,23 @@
  * Tests that metrics are current whichever thread did the work, and that the metrics of several logs can be
  * merged.
  */
+
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { extname, join } from 'node:path';
+import { extname } from 'node:path';
 import { inspect } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { MetricsOptions } from '../../monitoring/metrics.ts';
 import { mergeMetrics } from '../../monitoring/metrics-text.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const MEGABYTE = 1_000_000;
-const metrics = suite('metrics');
 const logs = new OpenedLogs({ logBytes: 2 ** 24, actorThreads: 1 });
-
-metrics.after.each(() => logs.close());
+const metrics = logs.suite('metrics');
 
 function gauge(tango: Tango, name: string): number {
   return Number(new RegExp(`^tangolog_${name} (\\d+)$`, 'm').exec(tango.metrics())?.[1]);
@@ -100,21 +97,16 @@ for (const compaction of [undefined, false] as const) {
 metrics(
   'the first scrape after a restart includes the data, with or without a checkpoint',
   async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-metrics-'));
-    try {
-      const first = await logs.openWithThreads({ directory, durability: 'later' });
-      await fill(first);
-      await first.close();
-      for (let round = 0; round < 2; round++) {
-        const tango = await logs.openWithThreads({ directory });
-        assert.ok(gauge(tango, 'memory_used_bytes') > MEGABYTE);
-        await waitUntilReported(tango, 1);
-        await tango.forget(await tango.checkpoint());
-        await tango.close();
-      }
-    } finally {
-      await logs.close();
-      rmSync(directory, { recursive: true });
+    const directory = temporaryDirectory();
+    const first = await logs.openWithThreads({ directory, durability: 'later' });
+    await fill(first);
+    await first.close();
+    for (let round = 0; round < 2; round++) {
+      const tango = await logs.openWithThreads({ directory });
+      assert.ok(gauge(tango, 'memory_used_bytes') > MEGABYTE);
+      await waitUntilReported(tango, 1);
+      await tango.forget(await tango.checkpoint());
+      await tango.close();
     }
   },
 );

@@ -2,10 +2,9 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { get, type IncomingMessage } from 'node:http';
-import { tmpdir } from 'node:os';
-import { extname, join } from 'node:path';
+import { extname } from 'node:path';
 import { inspect } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
@@ -18,11 +17,12 @@ import { Copies } from '../../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../../runtime/objects/history/history.ts';
 import { countChanges } from '../../../runtime/stats/object-stats.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { TangoLogMap } from '../../map/tango-log-map.ts';
 import type { ExportOptions, Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const TIMEOUT_MS = 30_000;
 const MARKUP = '"><img src=x>&';
@@ -46,7 +46,7 @@ async function opened(place: string, link: 'direct' | 'mailbox'): Promise<[Tango
     const options = { link, etcd: { endpoints: etcd.endpoints, prefix: `log${++prefixes}` } };
     return [await logs.openWithThreads(options), await logs.openWithThreads(options)];
   }
-  const directory = place === 'disk' && mkdtempSync(join(tmpdir(), 'tangolog-watching-'));
+  const directory = place === 'disk' && temporaryDirectory();
   if (directory) cleanups.push(() => rmSync(directory, { recursive: true }));
   const tango = await (directory ? logs.openWithThreads({ link, directory }) : logs.open({ link }));
   return [tango, await logs.attach(tango)];

@@ -1,12 +1,11 @@
 /** Tests how the dashboard and the metrics report the processes that share a store. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../tango.ts';
 
@@ -31,7 +30,7 @@ for (const freezes of process.platform === 'win32' ? [false] : [false, true]) {
   define(
     `lists another process until it is killed${freezes ? ', also if frozen' : ''}`,
     async () => {
-      const directory = mkdtempSync(join(tmpdir(), 'tangolog-list-'));
+      const directory = temporaryDirectory();
       const options = { directory, processes: true, actorThreads: 1 };
       const tango = await open(options);
       const program = `
@@ -61,7 +60,6 @@ for (const freezes of process.platform === 'win32' ? [false] : [false, true]) {
       } finally {
         child.kill('SIGKILL');
         await tango.close();
-        rmSync(directory, { recursive: true });
       }
     },
   );

@@ -1,14 +1,15 @@
 /** Tests the nodes and changes that docs/guides/namespace.md describes, with two clients in one thread. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../common/tango-error.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { NodeChange } from '../../namespace/node-changes.ts';
 import { CREATE, changeNodes, SET } from '../../namespace/node-operations.ts';
 import { NodeTree, type Stat } from '../../namespace/node-tree.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({
@@ -229,16 +230,6 @@ nodes('a failed precondition gives the same error in every form of the call', as
     assert.equal([code, key, object], ['ERR_NO_NODE', '/no', name]);
   }
 });
-
-async function errorOf(call: () => unknown): Promise<TangoError> {
-  try {
-    await call();
-  } catch (error) {
-    if (error instanceof TangoError) return error;
-    throw error;
-  }
-  throw new Error('nothing was thrown');
-}
 
 nodes(
   'a change that fails and is caught in a transaction is left out of the transaction',

@@ -1,7 +1,3 @@
-/**
- * Builds ZooKeeper's recipes from public calls only: leader, lock, barrier, membership, queue and counter.
- */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
@@ -12,9 +8,7 @@ import { OpenedLogs } from '../support/opened-logs.ts';
 const DEADLINE_MS = 20_000;
 const BOTH = { ephemeral: true, sequential: true };
 const logs = new OpenedLogs({ logBytes: 2 ** 20, attachMax: 8 });
-const recipes = suite('recipes');
-
-recipes.after.each(() => logs.close());
+const recipes = logs.suite('recipes');
 
 interface Client {
   readonly tango: Tango;

@@ -1,6 +1,7 @@
 /**
  * Tests the sessions that docs/guides/namespace.md describes, with threads that close, are killed or stall.
  */
+
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -9,10 +10,11 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { unblock } from '../../../shared-memory/testing/block.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import type { NamespaceWorkerConfig } from './namespace-worker.ts';
 
 const DEADLINE_MS = 20_000;

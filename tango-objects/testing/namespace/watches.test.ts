@@ -1,13 +1,15 @@
 /** Tests the watches that docs/guides/namespace.md describes, with two clients in one thread. */
+
 import { getEventListeners } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { NodeEvent } from '../../namespace/node-operations.ts';
 import type { NodeWatch, WatchKind } from '../../namespace/node-watches.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 const logs = new OpenedLogs({ logBytes: 4 * 2 ** 20, attachMax: 16, link: 'direct' });

@@ -1,20 +1,18 @@
 /** Tests `Tango.drop`. */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { nextGeneration } from '../../../runtime/objects/records/record.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted, commitOf, readOf, updateOf } from '../support/scripted-tango.ts';
 
 const OBJECTS = amount('OBJECTS', { short: 100, long: 1500 });
 const TIMEOUT_MS = 20_000;
-const drop = withCaseFilter(suite('drop'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
-
-drop.after.each(() => logs.close());
+const drop = logs.suite('drop');
 
 drop('a dropped object ends for every thread, and its name can be reused', async () => {
   const tango = await logs.open();

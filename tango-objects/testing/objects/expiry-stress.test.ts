@@ -1,17 +1,15 @@
 /** Tests expiry while threads are killed, for maps in memory, on disk and over etcd, on both links. */
+
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { MapChange } from '../../base/change-types.ts';
 import { attach, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
@@ -19,16 +17,14 @@ const KILLS = amount('KILLS', { short: 0, long: 2 });
 const WORKER = new URL(`./expiry-worker${extname(import.meta.url)}`, import.meta.url);
 const PLACES = ['in memory', 'on disk', ...(ETCD_VERSION === undefined ? [] : ['over etcd'])];
 
-const stress = withCaseFilter(suite('expiry stress'));
 const logs = new OpenedLogs({ logBytes: 2 ** 26, actorThreads: 1, link: 'direct' });
-const folder = mkdtempSync(join(tmpdir(), 'tangolog-expiry-'));
+const stress = logs.suite('expiry stress');
+const folder = temporaryDirectory();
 let etcd: EtcdCluster | undefined;
 let opened = 0;
 
-stress.after.each(() => logs.close());
 stress.after(async () => {
   await etcd?.stop();
-  rmSync(folder, { recursive: true });
 });
 
 /**

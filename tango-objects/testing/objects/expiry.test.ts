@@ -2,22 +2,22 @@
  * Tests expiring entries under a clock that the test controls. The sweep runs only while a test awaits, so
  * deletions by a read or a transaction are checked without awaiting.
  */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { EXPIRE } from '../../map/map-operation.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
 import { type AnyMap, changesOf, MAP_KINDS, type MapKind, openMap } from '../support/map-kinds.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
-const expiry = withCaseFilter(suite('expiry'));
 const logs = new OpenedLogs({ logBytes: 8 * 2 ** 20, link: 'direct' });
+const expiry = logs.suite('expiry');
 const TTL = { ttlMs: 100 };
 const realNow = Date.now;
 let now = realNow();
@@ -30,7 +30,6 @@ expiry.before(() => {
     return now;
   };
 });
-expiry.after.each(() => logs.close());
 expiry.after(() => {
   Date.now = realNow;
 });

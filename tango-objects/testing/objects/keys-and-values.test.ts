@@ -1,18 +1,17 @@
 /** Tests which keys and values the keyed objects accept. */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 1024 * 1024;
 // Some tests assert that a call appends nothing, so no checkpoint may be written in the background.
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct', compaction: false });
-const cases = suite('keys and values');
-
-cases.after.each(() => logs.close());
+const cases = logs.suite('keys and values');
 
 /** A common interface for the key operations of each keyed object. */
 interface Keyed {

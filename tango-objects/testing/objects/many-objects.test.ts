@@ -1,15 +1,11 @@
-/** Many objects with few changes each must cost nothing while they are idle. */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const COUNT = IS_LONG ? 1000 : 200;
 const IDLE_MS = 200;
-const many = suite('many objects');
 const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20 });
-
-many.after.each(() => logs.close());
+const many = logs.suite('many objects');
 
 for (const link of LINKS) {
   many(`idle objects do no work and are read without messages: ${link}`, async () => {

@@ -2,22 +2,20 @@
  * Tests application-defined classes: which classes and calls are rejected, and that a rejected class
  * reserves no name.
  */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ObjectBinding } from '../../../runtime/objects/base/object-binding.ts';
 import type { ObjectType } from '../../../runtime/objects/base/object-type.ts';
 import { ReplicatedObject } from '../../../runtime/objects/base/replicated-object.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { TangoMap } from '../../map/tango-map.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
-const types = withCaseFilter(suite('object types'));
-
-types.after.each(() => logs.close());
+const types = logs.suite('object types');
 
 /** A sum whose `apply()` rejects a total above 10. */
 class Sum extends TangoObject<number> {

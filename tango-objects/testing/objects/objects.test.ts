@@ -1,20 +1,20 @@
 /** Tests objects and transactions with two clients that alternate on one thread. */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 const MIB = 1024 * 1024;
-const objects = withCaseFilter(suite('objects'));
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
+const objects = logs.suite('objects');
 
 /** Opens two clients with separate views. */
 async function openTwo(options: OpenOptions = {}): Promise<[Tango, Tango]> {
@@ -28,8 +28,6 @@ async function twoMaps(options?: OpenOptions) {
   const same = await other.map<unknown, unknown>('map');
   return { tango, other, map, same };
 }
-
-objects.after.each(() => logs.close());
 
 for (const link of LINKS) {
   objects(`a change by one client is immediately visible to the other: ${link}`, async () => {

@@ -2,18 +2,17 @@
  * Tests the behaviour of ranges and iterators that the contracts cannot cover, because they consume each
  * result immediately.
  */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
-const ranges = withCaseFilter(suite('ranges'));
 const logs = new OpenedLogs({ logBytes: 64 * 2 ** 20, link: 'direct' });
-ranges.after.each(() => logs.close());
+const ranges = logs.suite('ranges');
 
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i);
 const keysOf = (entries: Iterable<[unknown, unknown]>) => Array.from(entries, ([key]) => key);

@@ -2,7 +2,7 @@
  * Data written by a later version must cause ERR_UNSUPPORTED in every built-in object, and must never be
  * lost.
  */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import {
@@ -18,6 +18,7 @@ import { Directory } from '../../../runtime/objects/hosting/directory.ts';
 import { decodeRecord, readBatch } from '../../../runtime/objects/records/record.ts';
 import { RecordReader } from '../../../runtime/objects/records/record-bytes.ts';
 import { decodeValue, encodeValue } from '../../../runtime/objects/values/value-codec.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { TangoCounter } from '../../counter/tango-counter.ts';
 import { TangoLedgers } from '../../ledgers/tango-ledgers.ts';
 import { TangoList } from '../../list/tango-list.ts';
@@ -30,12 +31,11 @@ import { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import { TangoQueue } from '../../queue/tango-queue.ts';
 import { TangoRegister } from '../../register/tango-register.ts';
 import { TangoSet } from '../../set/tango-set.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted, updateOf } from '../support/scripted-tango.ts';
 
-const unknown = suite('unknown operations');
 const logs = new OpenedLogs();
-unknown.after.each(() => logs.close());
+const unknown = logs.suite('unknown operations');
 
 const AT = { position: 7, index: 0, update: 0, from: 7 };
 const NO_LOCKS = [[], { floor: 0, idle: [] }];

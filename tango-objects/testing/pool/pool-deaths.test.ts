@@ -3,6 +3,7 @@
  * leave nothing behind: no slot under `attachMax`, no partial transaction and no hold on the log. `ABORTS`
  * sets the number of aborts, and `SEED` reproduces their timing.
  */
+
 import { spawn } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { extname } from 'node:path';
@@ -10,7 +11,6 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
-import { TangoError } from '../../../common/tango-error.ts';
 import {
   amount,
   IS_LONG,
@@ -18,11 +18,12 @@ import {
   SEED,
   someOf,
 } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { PoolOptions } from '../../pool/pool-options.ts';
 import type { TangoPool } from '../../pool/tango-pool.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const ABORTS = amount('ABORTS', { short: 4, long: 50 });
 const DEADLINE_MS = 60_000;
@@ -49,15 +50,6 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-async function thrownTango(promise: Promise<unknown>): Promise<TangoError> {
-  const error = await promise.then(
-    (value) => value,
-    (thrown: unknown) => thrown,
-  );
-  assert.instance(error, TangoError, String(error));
-  return error as TangoError;
-}
-
 /** Counts the entries of a folder in /proc. Returns 0 if the folder does not exist. */
 function count(folder: string): number {
   try {
@@ -79,7 +71,7 @@ inLongRun(deaths)('a task that is aborted while it waits is not run', async () =
   const next = pool.run('add', 1);
   assert.is(pool.stats().waiting, 2);
   controller.abort(reason);
-  const error = await thrownTango(waiting);
+  const error = await errorOf(waiting);
   assert.equal([error.code, error.cause], ['ERR_ABORTED', reason]);
   assert.is(pool.stats().waiting, 1);
   await gate.set('go');
@@ -105,7 +97,7 @@ async function checkAborts(link: 'mailbox' | 'direct', aborts: number): Promise<
     const controller = new AbortController();
     const { signal } = controller;
     const before = progress.value;
-    const running = thrownTango(pool.run('transferForEver', isBlocking, { signal }));
+    const running = errorOf(pool.run('transferForEver', isBlocking, { signal }));
     await until('it runs', () => progress.value > before);
     await pause(random.below(10));
     controller.abort();
@@ -139,7 +131,7 @@ deaths('a terminated task releases its lock', async () => {
   const { tango, pool } = await openPool({ maxThreads: 1 });
   const lock = await tango.lock('lock');
   const controller = new AbortController();
-  const keeping = thrownTango(pool.run('keepLock', 'lock', { signal: controller.signal }));
+  const keeping = errorOf(pool.run('keepLock', 'lock', { signal: controller.signal }));
   await until('it holds the lock', () => lock.holder !== undefined);
   const acquiring = lock.acquire();
   await until('a thread waits', () => lock.waiting === 1);
@@ -156,7 +148,7 @@ for (const how of someOf(['memory', 'uncaught', 'exit'] as const, 1)) {
     const resourceLimits = how === 'memory' ? limits : {};
     const { tango, pool } = await openPool({ maxThreads: 1, resourceLimits });
     const first = await pool.run('add', 1);
-    const died = thrownTango(pool.run('die', how));
+    const died = errorOf(pool.run('die', how));
     const waiting = pool.run('add', 1);
     const error = await soon('the death', died);
     assert.is(error.code, 'ERR_ACTOR_EXITED');
@@ -178,7 +170,7 @@ inLongRun(deaths)('rejects the tasks that wait for a thread that cannot start', 
   const signal = new AbortController().signal;
   const runs = [pool.run('add', 1), pool.run('add', 1, { signal }), pool.run('add', 1)];
   for (const run of runs) {
-    const { code, message } = await soon('the end', thrownTango(run));
+    const { code, message } = await soon('the end', errorOf(run));
     assert.is(code, 'ERR_ACTOR_EXITED');
     assert.match(message, /before it was ready/);
   }
@@ -204,7 +196,7 @@ for (const options of [{ drain: false }, { timeoutMs: 30 }]) {
   deaths(`close() terminates the remaining tasks: ${JSON.stringify(options)}`, async () => {
     const { tango, pool } = await openPool({ maxThreads: 1 });
     const began = await tango.counter('began');
-    const tasks = [thrownTango(pool.run('hold', 'gate')), thrownTango(pool.run('add', 1))];
+    const tasks = [errorOf(pool.run('hold', 'gate')), errorOf(pool.run('add', 1))];
     await until('it runs', () => began.value === 1);
     const patient = pool.close();
     await soon('it is closed', Promise.all([pool.close(options), patient]));
@@ -263,7 +255,7 @@ inLongRun(deaths)('repeatedly creating, aborting and closing pools leaks nothing
     const controller = new AbortController();
     const { signal } = controller;
     await pool.run('add', 1, { signal });
-    const running = thrownTango(pool.run('transferForEver', true, { signal }));
+    const running = errorOf(pool.run('transferForEver', true, { signal }));
     await pause(5);
     controller.abort();
     // A replacement thread is starting now, and must not be terminated until it has loaded.

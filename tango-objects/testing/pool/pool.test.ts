@@ -1,15 +1,17 @@
 /** Tests pools: tasks, their errors, and limits. */
+
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, errorOf, thrownBy } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { PoolOptions } from '../../pool/pool-options.ts';
 import type { TangoPool } from '../../pool/tango-pool.ts';
 import type { Tango } from '../../tango.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 const MIB = 1024 * 1024;
@@ -29,22 +31,6 @@ async function openPool(
 
 function soon<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
-}
-
-/** Resolves to the reason with which `promise` rejects. */
-async function thrown(promise: Promise<unknown>): Promise<unknown> {
-  return promise.then(
-    (value) => {
-      throw new Error(`resolved to ${value}`);
-    },
-    (error: unknown) => error,
-  );
-}
-
-async function thrownTango(promise: Promise<unknown>): Promise<TangoError> {
-  const error = await thrown(promise);
-  assert.instance(error, TangoError, String(error));
-  return error as TangoError;
 }
 
 /**
@@ -107,10 +93,10 @@ pools('copies inputs and results as postMessage does', async () => {
 
 pools('rejects an input or result that cannot be cloned, without losing the thread', async () => {
   const [thread] = await shared.run('objectsOpen');
-  const error = await thrownTango(shared.run('notCloneable'));
+  const error = await errorOf(shared.run('notCloneable'));
   assert.is(error.code, 'ERR_INVALID_ARGUMENT');
   assert.match(error.message, /result of a task must be cloneable: task=notCloneable/);
-  const input = await thrownTango(shared.run('same', () => {}));
+  const input = await errorOf(shared.run('same', () => {}));
   assert.is(input.code, 'ERR_INVALID_ARGUMENT');
   assert.match(input.message, /input must be cloneable/);
   const moved = [7] as unknown as ArrayBuffer[];
@@ -124,7 +110,7 @@ pools('rejects an input or result that cannot be cloned, without losing the thre
 
 pools('rejects an unknown task, and suggests the nearest name', async () => {
   // @ts-expect-error no function of that name is exported
-  const misspelt = await thrownTango(shared.run('tranfser', { from: 'a', to: 'b', amount: 1 }));
+  const misspelt = await errorOf(shared.run('tranfser', { from: 'a', to: 'b', amount: 1 }));
   assert.is(misspelt.code, 'ERR_INVALID_ARGUMENT');
   assert.match(misspelt.message, /task="tranfser" \(did you mean transfer\?\)/);
   // @ts-expect-error exported, but not a function
@@ -148,12 +134,12 @@ pools('rejects an unknown task, and suggests the nearest name', async () => {
 inLongRun(pools)('rejects tasks if the module does not load', async () => {
   const tango = await logs.open();
   const nowhere = tango.pool({ module: new URL('./no-such-module.js', import.meta.url) });
-  const missing = await thrownTango(nowhere.run('anything'));
+  const missing = await errorOf(nowhere.run('anything'));
   assert.is(missing.code, 'ERR_INVALID_ARGUMENT');
   assert.match(missing.message, /the task module failed to load: module="file:.*no-such-module/);
   await nowhere.close();
   const broken = tango.pool({ module: 'data:text/javascript,throw new RangeError("at once")' });
-  const error = await thrownTango(broken.run('anything', 1));
+  const error = await errorOf(broken.run('anything', 1));
   assert.is(error.code, 'ERR_INVALID_ARGUMENT');
   assert.instance(error.cause, RangeError);
   const code = 'data:text/javascript,process.exit(5)';
@@ -163,13 +149,13 @@ inLongRun(pools)('rejects tasks if the module does not load', async () => {
 
 pools('leaves a task that throws out of its times', async () => {
   const before = shared.stats();
-  await thrown(shared.run('fail', 'range'));
+  await thrownBy(shared.run('fail', 'range'));
   const { failed, runMs, waitMs } = shared.stats();
   assert.equal([failed, runMs, waitMs], [before.failed + 1, before.runMs, before.waitMs]);
 });
 
 pools('rejects with the error that a task throws', async () => {
-  const error = await thrownTango(shared.run('fail', 'tango'));
+  const error = await errorOf(shared.run('fail', 'tango'));
   const { code, message, position, object, key } = error;
   const fields = { code, message, position, object, key };
   const expected = { position: 7, object: 'accounts', key: ['k', 1n] };
@@ -177,24 +163,26 @@ pools('rejects with the error that a task throws', async () => {
   assert.is((error.cause as Error).name, 'QuotaError');
   assert.is((error.cause as { code?: string }).code, 'E_QUOTA');
   assert.match(error.stack ?? '', /pool-tasks/);
-  assert.is((await thrownTango(shared.run('fail', 'type mismatch'))).code, 'ERR_TYPE_MISMATCH');
-  const range = (await thrown(shared.run('fail', 'range'))) as RangeError;
+  assert.is((await errorOf(shared.run('fail', 'type mismatch'))).code, 'ERR_TYPE_MISMATCH');
+  const range = (await thrownBy(shared.run('fail', 'range'))) as RangeError;
   assert.instance(range, RangeError);
   assert.equal([range.message, range.cause], ['out of range', 'the cause']);
-  const own = (await thrown(shared.run('fail', 'own class'))) as Error & { limit: number };
+  const own = (await thrownBy(shared.run('fail', 'own class'))) as Error & { limit: number };
   assert.instance(own, Error);
   assert.equal([own.name, own.message, own.limit], ['QuotaError', 'too much', 3]);
   assert.match(own.stack ?? '', /pool-tasks/);
-  const several = (await thrown(shared.run('fail', 'several'))) as AggregateError;
+  const several = (await thrownBy(shared.run('fail', 'several'))) as AggregateError;
   assert.instance(several, AggregateError);
   assert.equal(
     several.errors.map((one: Error) => one.name),
     ['TypeError', 'QuotaError'],
   );
-  const odd = (await thrown(shared.run('fail', 'a function inside'))) as Error & { call: unknown };
+  const odd = (await thrownBy(shared.run('fail', 'a function inside'))) as Error & {
+    call: unknown;
+  };
   assert.equal([odd.message, odd.call], ['odd', 'a function']);
-  assert.is(await thrown(shared.run('fail', 'text')), 'just text');
-  assert.is(await thrown(shared.run('fail', 'nothing')), undefined);
+  assert.is(await thrownBy(shared.run('fail', 'text')), 'just text');
+  assert.is(await thrownBy(shared.run('fail', 'nothing')), undefined);
   assert.is(shared.stats().exits, 0);
 });
 
@@ -236,7 +224,7 @@ pools(
     const signal = new AbortController().signal;
     const { held, release } = await holding(tango, pool, ['one', 'two']);
     const waiting = [pool.run('same', 3), pool.run('same', 4, { signal })];
-    const full = await thrownTango(pool.run('same', 5, { signal }));
+    const full = await errorOf(pool.run('same', 5, { signal }));
     assert.is(full.code, 'ERR_QUEUE_FULL');
     assert.match(full.message, /maxQueue=2/);
     assert.equal([pool.stats().running, pool.stats().waiting], [2, 2]);
@@ -388,7 +376,7 @@ for (const link of LINKS) {
           assert.is(payloads.at(-1), how);
         }
         const pool = tango.pool<Tasks>({ module: MODULE, maxThreads: 1 });
-        const error = await thrownTango(pool.run('changeUnawaited', { key: 'c', how: 'fail' }));
+        const error = await errorOf(pool.run('changeUnawaited', { key: 'c', how: 'fail' }));
         assert.is(error.code, 'ERR_ACTOR_EXITED', 'the task has not caught it');
         assert.is((error.cause as TangoError).code, 'ERR_ENTRY_TOO_LARGE');
         assert.instance(error.cause, TangoError);

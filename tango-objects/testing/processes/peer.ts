@@ -4,33 +4,44 @@
  *     const peer = await Peer.inProcess().open({ directory, processes: true });
  *     await peer.run(async ({ tango }, key) => (await tango.map('m')).get(key), 'a');
  *
- * A function is sent as source text, so it can use only its arguments and globals.
+ * A function is sent as source text, so it can use only its arguments and globals, and no `using`.
  */
+
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
+import type { AttachOptions, TangoHandle } from 'tangolog';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { PeerReply, PeerRequest, PeerScope } from './peer-worker.ts';
 
 const ENTRY = new URL(`./peer-worker${extname(import.meta.url)}`, import.meta.url);
 const CALL_MS_MAX = 60_000;
+const EXITED: PeerReply = { error: { code: 'EXITED', message: 'the peer has exited' } };
+
+type PeerCall<Args extends unknown[], Result> = (scope: PeerScope, ...args: Args) => Result;
 
 export class Peer {
   /** Resolves when the process or thread has exited. */
   readonly exited: Promise<void>;
-  readonly #host: ChildProcess | Worker;
+  /** The values that the peer has passed to `report()`. */
+  readonly reports: unknown[] = [];
+  readonly host: ChildProcess | Worker;
   readonly #calls = new Map<number, (reply: PeerReply) => void>();
   #lastId = 0;
+  #hasExited = false;
 
   private constructor(host: ChildProcess | Worker) {
-    this.#host = host;
-    host.on('message', (reply: PeerReply) => this.#calls.get(reply.id)?.(reply));
+    this.host = host;
+    host.on('message', (reply: PeerReply) => {
+      if (reply.id === undefined) this.reports.push(reply.value);
+      else this.#calls.get(reply.id)?.(reply);
+    });
     this.exited = new Promise((resolve) => host.once('exit', () => resolve()));
-    const error = { code: 'EXITED', message: 'the peer has exited' };
     void this.exited.then(() => {
-      for (const [id, settle] of this.#calls) settle({ id, error });
+      this.#hasExited = true;
+      for (const settle of this.#calls.values()) settle(EXITED);
     });
   }
 
@@ -60,22 +71,53 @@ export class Peer {
   }
 
   get pid(): number {
-    return this.#host instanceof Worker ? process.pid : Number(this.#host.pid);
+    return this.host instanceof Worker ? process.pid : Number(this.host.pid);
   }
 
   /** Calls `call` in the peer. Rejects with its error's code and message, or with EXITED. */
-  async run<Args extends unknown[], Result>(
-    call: (scope: PeerScope, ...args: Args) => Result,
+  run<Args extends unknown[], Result>(
+    call: PeerCall<Args, Result>,
     ...args: Args
   ): Promise<Awaited<Result>> {
-    const request: PeerRequest = { id: ++this.#lastId, source: String(call), args };
+    return within(CALL_MS_MAX, String(call), this.#send(String(call), args)) as Promise<
+      Awaited<Result>
+    >;
+  }
+
+  /** Starts a call that may last until the peer is killed. Any other error is an unhandled rejection. */
+  start<Args extends unknown[]>(call: PeerCall<Args, unknown>, ...args: Args): this {
+    this.#send(String(call), args).catch((error) => {
+      if (error.code !== 'EXITED') throw error;
+    });
+    return this;
+  }
+
+  /** Waits until the peer has made `count` reports in all, and resolves to the last of them. */
+  async reported(count = 1): Promise<unknown> {
+    await until(`report ${count} of a peer`, () => this.reports.length >= count);
+    return this.reports[count - 1];
+  }
+
+  async #send(source: string, args: unknown[]): Promise<unknown> {
+    const request: PeerRequest = { id: ++this.#lastId, source, args };
     const replied = new Promise<PeerReply>((resolve) => this.#calls.set(request.id, resolve));
-    if (this.#host instanceof Worker) this.#host.postMessage(request);
-    else this.#host.send(request, () => {});
-    const { value, error } = await within(CALL_MS_MAX, request.source, replied);
+    if (this.host instanceof Worker) this.host.postMessage(request);
+    else this.host.send(request, () => {});
+    const { value, error } = this.#hasExited ? EXITED : await replied;
     this.#calls.delete(request.id);
     if (error !== undefined) throw Object.assign(new Error(error.message), error);
-    return value as Awaited<Result>;
+    return value;
+  }
+
+  async attach(handle: TangoHandle, options?: AttachOptions): Promise<this> {
+    await this.run(
+      async (scope, handle, options) => {
+        scope.tango = await scope.library.attach(handle, options);
+      },
+      handle,
+      options,
+    );
+    return this;
   }
 
   async open(options: OpenOptions): Promise<this> {
@@ -91,8 +133,8 @@ export class Peer {
 
   /** Kills the process with SIGKILL, or terminates the thread. */
   async kill(): Promise<void> {
-    if (this.#host instanceof Worker) void this.#host.terminate();
-    else this.#host.kill('SIGKILL');
+    if (this.host instanceof Worker) void this.host.terminate();
+    else this.host.kill('SIGKILL');
     await within(CALL_MS_MAX, 'the exit of a peer', this.exited);
   }
 
@@ -109,4 +151,9 @@ export class Peer {
   resume(): void {
     process.kill(this.pid, 'SIGCONT');
   }
+}
+
+/** Returns the URL that a peer passes to `load()`. `path` is relative to `tango-objects/testing/`. */
+export function moduleUrl(path: string): string {
+  return new URL(`../${path}${extname(import.meta.url)}`, import.meta.url).href;
 }

@@ -1,42 +1,35 @@
 /** The fixture of this folder: a new directory for each test, and the logs and peers that use it. */
+
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { open as openFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { suite, type Test } from 'uvu';
+import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { STORE_NAME } from '../../../runtime/store/store-file.ts';
 import { directoryIdOf, openWriteLock } from '../../../runtime/store/store-lock.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 import { Peer } from './peer.ts';
 
 export const WAIT_MS_MAX = 30_000;
 const COMMAND = new URL(`../../../bench/tangolog${extname(import.meta.url)}`, import.meta.url);
 
 export class SharedDirectory {
-  /** Holds the store's directory, and any other files of the test. */
-  folder = '';
-  readonly #logs: Tango[] = [];
-  readonly #peers: Peer[] = [];
+  readonly #logs = new OpenedLogs();
 
-  /** Returns a suite in which each test gets a new directory. `CASE=words` selects tests by name. */
+  /** Returns a suite in which each test gets a new directory. */
   suite(name: string): Test {
-    const tests = withCaseFilter(suite(name));
-    tests.before.each(() => {
-      this.folder = mkdtempSync(join(tmpdir(), 'tangolog-processes-'));
-    });
-    tests.after.each(async () => {
-      await Promise.all(this.#peers.splice(0).map((peer) => peer.kill()));
-      for (const tango of this.#logs.splice(0)) await tango.close();
-      rmSync(this.folder, { recursive: true });
-    });
-    return tests;
+    return this.#logs.suite(name);
+  }
+
+  /** Holds the store's directory, and any other files of the test. */
+  get folder(): string {
+    return this.#logs.directory;
   }
 
   get directory(): string {
@@ -53,9 +46,7 @@ export class SharedDirectory {
 
   /** Opens the store in the test's own process. */
   async open(more?: OpenOptions): Promise<Tango> {
-    const tango = await open(this.options(more));
-    this.#logs.push(tango);
-    return tango;
+    return this.#logs.add(await open(this.options(more)));
   }
 
   /** Opens the store in a new process. */
@@ -70,8 +61,7 @@ export class SharedDirectory {
 
   /** Kills `peer` after the test. */
   add(peer: Peer): Peer {
-    this.#peers.push(peer);
-    return peer;
+    return this.#logs.addPeer(peer);
   }
 
   /** Stops a process at a moment when it does not hold the write lock. */

@@ -1,10 +1,9 @@
 /** In a shared store, the async transactions of one tick share an entry, but seem to run in order. */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 
@@ -20,12 +19,11 @@ const times = <T>(call: (i: number) => T): T[] => Array.from({ length: CALLS }, 
 const increment = (n = 0): number => n + 1;
 
 groups.before(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-groups-'));
+  directory = temporaryDirectory();
   [first, second] = [await openShared(), await openShared()];
 });
 groups.after(async () => {
   await Promise.all([first.close(), second.close()]);
-  rmSync(directory, { recursive: true });
 });
 
 groups('independent transactions share entries', async () => {

@@ -1,13 +1,13 @@
 /** No call may wait forever on a log whose owner is gone, regardless of how the owner exited. */
+
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { extname, join } from 'node:path';
+import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { someOf } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { attach, open } from '../../tango.ts';
 import type { BlockingCall, Ending, EndingData } from './ending-owner-worker.ts';
@@ -37,7 +37,7 @@ for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
   endingOwner(
     `an owner that exits by ${ending} ends a ${call} loop in another thread, ${where}`,
     async () => {
-      const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+      const directory = temporaryDirectory();
       const workers: Worker[] = [];
       const start = (workerData: EndingData): Worker => {
         workers.push(new Worker(ENTRY, { workerData }));
@@ -57,7 +57,6 @@ for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
         assert.equal(codes, Array(4).fill('ERR_CLOSED'));
       } finally {
         await Promise.all(workers.map((worker) => worker.terminate()));
-        rmSync(directory, { recursive: true });
       }
     },
   );
@@ -67,7 +66,7 @@ for (const [ending, call, { isOnDisk, ...given }] of someOf(CASES, 2)) {
 endingOwner(
   "an owner's exit ends a blocking call regardless of its thread's last event-loop tick",
   async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-owner-'));
+    const directory = temporaryDirectory();
     const owner = new Worker(ENTRY, { workerData: { options: { directory, logBytes: 2 ** 22 } } });
     const [handle] = await once(owner, 'message');
     const workers = [0, 1, 2].map((turns) => new Worker(ENTRY, { workerData: { handle, turns } }));
@@ -80,7 +79,6 @@ endingOwner(
       assert.equal(codes.flat(), Array(3).fill('ERR_CLOSED'));
     } finally {
       await Promise.all([owner, ...workers].map((worker) => worker.terminate()));
-      rmSync(directory, { recursive: true });
     }
   },
 );

@@ -2,22 +2,22 @@
  * A thread that has lost its session must get an error before any of its changes takes effect. See
  * `LockHold`.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
 
 const TIMEOUT_MS = 20_000;
@@ -25,10 +25,8 @@ const STOPPED_PROCESS = new URL(
   `./stopped-process-worker${extname(import.meta.url)}`,
   import.meta.url,
 );
-const expired = withCaseFilter(suite('expired sessions'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
-
-expired.after.each(() => logs.close());
+const expired = logs.suite('expired sessions');
 
 /**
  * Resolves to a function that ends the client's session, like a thread that detects a stall and dies before

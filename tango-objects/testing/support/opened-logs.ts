@@ -1,24 +1,46 @@
-/** Helpers that open logs and clients, close them after a test, and capture error codes. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { TangoError } from '../../../common/tango-error.ts';
+/** The fixture for logs: it opens logs, clients and threads, and closes them after each test. */
+
+import { rmSync } from 'node:fs';
+import type { AttachOptions } from 'tangolog';
+import { suite, type Test } from 'uvu';
 import type { Views } from '../../../runtime/objects/views.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { LINKS, openLight } from '../../../runtime/testing/in-thread-log.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { attach, open, Tango } from '../../tango.ts';
+import { Peer } from '../processes/peer.ts';
+import { withCaseFilter } from './case-filter.ts';
 
 const DISK_DURABILITY = process.env.KEPT as OpenOptions['durability'];
 
+export { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 export { LINKS };
 
 export class OpenedLogs {
   readonly #defaults: OpenOptions;
   readonly #opened: Tango[] = [];
-  readonly #directories: string[] = [];
+  readonly #peers: Peer[] = [];
+  #directory: string | undefined;
 
   constructor(defaults: OpenOptions = {}) {
     this.#defaults = defaults;
+  }
+
+  /** Returns a suite that cleans up after each test. `CASE=words` selects tests by name. */
+  suite(name: string): Test {
+    const tests = withCaseFilter(suite(name));
+    tests.after.each(async () => {
+      await this.close();
+      if (this.#directory !== undefined) rmSync(this.#directory, { recursive: true, force: true });
+      this.#directory = undefined;
+    });
+    return tests;
+  }
+
+  /** A directory of the current test, which is empty at first. */
+  get directory(): string {
+    this.#directory ??= temporaryDirectory();
+    return this.#directory;
   }
 
   /** Opens a log with `openLight`. With KEPT=commit or KEPT=later, it opens a regular on-disk log instead. */
@@ -41,34 +63,30 @@ export class OpenedLogs {
     return this.add(await attach(tango.handle));
   }
 
+  /** Attaches a client in a new thread. */
+  attachThread({ handle }: Pick<Tango, 'handle'>, options?: AttachOptions): Promise<Peer> {
+    return this.addPeer(Peer.inThread()).attach(handle, options);
+  }
+
+  addPeer(peer: Peer): Peer {
+    this.#peers.push(peer);
+    return peer;
+  }
+
   add<T extends Tango>(tango: T): T {
     this.#opened.push(tango);
     return tango;
   }
 
-  /** Closes everything in reverse order, so that attached clients close before their owner. */
+  /** Kills the peers, and closes the clients in reverse order, so that an owner closes last. */
   async close(): Promise<void> {
+    await Promise.all(this.#peers.splice(0).map((peer) => peer.kill()));
     for (const tango of this.#opened.splice(0).reverse()) await tango.close();
-    for (const directory of this.#directories.splice(0)) rmSync(directory, { recursive: true });
   }
 
   #diskOptions(durability = DISK_DURABILITY): OpenOptions {
-    if (durability === undefined) return {};
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-disk-'));
-    this.#directories.push(directory);
-    return { directory, durability };
+    return durability === undefined ? {} : { directory: temporaryDirectory(), durability };
   }
-}
-
-/** Resolves to the code of the `TangoError` that `call` throws, or to 'none'. Other errors are rethrown. */
-export async function codeOf(call: () => unknown): Promise<string> {
-  try {
-    await call();
-  } catch (error) {
-    if (error instanceof TangoError) return error.code;
-    throw error;
-  }
-  return 'none';
 }
 
 /** Clears the shared verdict cache, so that the next reader must decide commits from the log. */

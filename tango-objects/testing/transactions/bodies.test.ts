@@ -1,23 +1,22 @@
 /**
  * Tests which changes a transaction function may make, how many, and the cost of rolling some of them back.
  */
+
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { nestable, type Undo, UndoScopes } from '../../../runtime/objects/base/undo-scopes.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../../tango.ts';
 import { CONTRACTS } from '../contract/contracts.ts';
 import { Caller } from '../contract/object-contract.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
-const bodies = suite('transaction functions');
 const logs = new OpenedLogs();
-
-bodies.after.each(() => logs.close());
+const bodies = logs.suite('transaction functions');
 
 /** Opens a log with a counter, and a second log. */
 async function twoLogs() {

@@ -4,17 +4,18 @@
  *
  *     SEED=7 node dist/tango-objects/testing/transactions/call-order.test.js
  */
+
 import { runInNewContext } from 'node:vm';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { someOf } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 60_000;
 const CALLS = 200;
@@ -23,9 +24,8 @@ const SEEDS = process.env.SEED === undefined ? someOf([1, 2, 3], 1) : [Number(pr
 const LAST = 'last call';
 
 const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20 });
-const suiteOfAll = suite('order of calls');
+const suiteOfAll = logs.suite('order of calls');
 const order = withCaseFilter(suiteOfAll);
-suiteOfAll.after.each(() => logs.close());
 
 for (const link of LINKS) {
   for (const seed of SEEDS) {

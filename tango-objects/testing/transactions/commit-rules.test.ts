@@ -4,7 +4,7 @@
  *
  * The objects are counters whose changes carry keys, so the sum shows which records took effect.
  */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { pause } from '../../../runtime/log/procedure.ts';
@@ -15,9 +15,9 @@ import type { BatchRecord } from '../../../runtime/objects/records/record.ts';
 import { encodeRecord } from '../../../runtime/objects/records/record-writer.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { attach, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
+import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 import {
   attachScripted,
   commitOf,
@@ -26,12 +26,10 @@ import {
   updateOf,
 } from '../support/scripted-tango.ts';
 
-const rules = withCaseFilter(suite('commit rules'));
 const logs = new OpenedLogs({ logBytes: 2 ** 20, compaction: false, link: 'direct' });
+const rules = logs.suite('commit rules');
 const MIB = 2 ** 20;
 const [A, B, C] = [FIRST_OBJECT_ID, FIRST_OBJECT_ID + 1, FIRST_OBJECT_ID + 2];
-
-rules.after.each(() => logs.close());
 
 interface Fixture {
   readonly tango: Tango;

@@ -1,8 +1,3 @@
-/**
- * Tests threads that host only some objects (protocol.md#commit). A commit may have read objects that a
- * thread does not host, and its writer may be dead. Every thread must still reach the same decision.
- */
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -19,14 +14,11 @@ import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
-const hosting = withCaseFilter(suite('partial hosting'));
 const logs = new OpenedLogs({ logBytes: 64 * MIB, compaction: false, link: 'direct' });
-
-hosting.after.each(() => logs.close());
+const hosting = logs.suite('partial hosting');
 
 type Numbers = TangoMap<string, number>;
 
