@@ -6,6 +6,9 @@
  */
 export const IS_LONG = process.env.LONG === '1';
 
+/** The share of the long run's seeds, kills and mutants that a short run uses. `.ci/run` sets it. */
+export const SHARE = Number(process.env.SHARE ?? 0);
+
 /** The seed of a randomized test. The test runner derives FIRST_SEED from the commit. */
 export const SEED = Number(process.env.SEED ?? process.env.FIRST_SEED ?? 1);
 
@@ -15,9 +18,11 @@ interface Define {
   skip?(name: string, body: never): void;
 }
 
-/** Returns the value of the environment variable if it is set, and otherwise `short` or `long`. */
+/** Returns the value of the environment variable if it is set, and otherwise the size for this run. */
 export function amount(variable: string, { short, long }: { short: number; long: number }): number {
-  return Number(process.env[variable] ?? (IS_LONG ? long : short));
+  return Number(
+    process.env[variable] ?? (IS_LONG ? long : Math.max(short, Math.round(SHARE * long))),
+  );
 }
 
 /**

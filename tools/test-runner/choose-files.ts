@@ -1,6 +1,9 @@
-/** Decides which files the short run skips, and which files the long run would only repeat. */
-import { existsSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+/** Finds the compiled test files, names the slow files, and groups the files that can share a process. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** `fixtures` holds deliberately broken test files. They still run if that folder is named explicitly. */
+const SKIPPED_FOLDERS: ReadonlySet<string> = new Set(['node_modules', 'fixtures']);
 
 /** Files that are slow at any test size, because they start processes, threads or servers. */
 const SLOW = [
@@ -16,23 +19,49 @@ const SLOW = [
   /\/(?:etcd-faults|etcd-refusals|etcd-restored|move-faults)\.test\./,
 ];
 
-/** Matches the relative path of an import or a worker. */
-const MODULE_PATH = /(?<=')\.\.?\/[\w./-]+\.[jt]s(?=')/g;
+/**
+ * The scheduling order. The longest files start first, so that no core is idle while the last file runs:
+ * tests that take minutes in the long run, then tests that start processes, then integration tests, then
+ * the rest.
+ */
+const LONGEST_FIRST = [
+  /(?:exploration|stress|simulation|process-kills|etcd-faults|mutants|anomalies|testing\/jobs)\b/,
+  /\/(?:docs|package|released|bench|cli|cluster|pool)\//,
+  /\/testing\//,
+  /./,
+];
+
+/** Matches the source of a test that measures its process or changes it permanently. */
+const NEEDS_OWN_PROCESS =
+  /heapBytes|(?:memory|cpu)Usage|\/proc\/self|node:(?:inspector|test)|fake-timers|^process\.|process\.on\(/m;
+/** Matches the source of a test that changes the table threshold of its process. */
+const LOWERS_THRESHOLD = /setTableThreshold/;
+
+/** Returns `path` if it is a test file, and otherwise the test files below it. */
+export function findTestFiles(path: string): string[] {
+  if (path.endsWith('.test.js')) return [path];
+  return readdirSync(path, { withFileTypes: true })
+    .filter((entry) =>
+      entry.isDirectory() ? !SKIPPED_FOLDERS.has(entry.name) : entry.name.endsWith('.test.js'),
+    )
+    .flatMap(({ name }) => findTestFiles(join(path, name)))
+    .sort();
+}
 
 export function isSlow(file: string): boolean {
   return SLOW.some((kind) => kind.test(file));
 }
 
-/**
- * Returns true if the long run would only repeat the short run of this file: the file is not slow, and
- * neither it nor any module that it references mentions `LONG`.
- */
-export function isRepeat(file: string): boolean {
-  const modules = new Set([file]);
-  for (const module of modules) {
-    const text = existsSync(module) ? readFileSync(module, 'utf8') : '';
-    if (/\b(?:IS_)?LONG\b/.test(text)) return false;
-    for (const path of text.match(MODULE_PATH) ?? []) modules.add(join(dirname(module), path));
+/** Groups up to `size` files per process. Adjacent files are grouped because they load the same modules. */
+export function groupFiles(files: readonly string[], size: number): string[][] {
+  const groups: string[][] = [];
+  let shared: string[] = [];
+  const rank = (file: string): number => LONGEST_FIRST.findIndex((kind) => kind.test(file));
+  for (const file of files.toSorted((a, b) => rank(a) - rank(b))) {
+    const source = readFileSync(file, 'utf8');
+    if (NEEDS_OWN_PROCESS.test(source) || LOWERS_THRESHOLD.test(source)) groups.push([file]);
+    else if (shared.push(file) === 1) groups.push(shared);
+    if (shared.length >= size) shared = [];
   }
-  return !isSlow(file);
+  return groups;
 }

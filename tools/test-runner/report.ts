@@ -1,6 +1,8 @@
 /** The runner's output: one line per file, and the details of each failed file at the end. */
+import { existsSync, readFileSync } from 'node:fs';
+import { SourceMap } from 'node:module';
 import { relative } from 'node:path';
-import { withSourceLocations } from './source-locations.ts';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { TestFileReport } from './test-file.ts';
 
 /** How many of the slowest files are listed. */
@@ -9,6 +11,10 @@ const SLOWEST = 5;
 const SHORT_S = 20;
 /** Matches the command that a randomized test prints to reproduce its failure. */
 const RERUN_HINT = /\b(?:again with|repeat with|repeat): +(.+)/g;
+/** The environment variables that the runner or the scripts in .ci/ set, and that change what a file does. */
+const SETTINGS =
+  /^(?:FIRST_SEED|SEED|LONG|SHARE|SUITES|PEERS|WINE\w+|WINDOWS_NODE|TANGOLOG_(?:BUN|REDIS))$/;
+const LOCATION = /((?:file:\/\/)?\/[^\s()]+\.js):(\d+):(\d+)/g;
 
 export function printFile({ file, passed, failed, seconds, cpuS, problems }: TestFileReport): void {
   const sum = `${passed} passed${failed > 0 ? `, ${failed} failed` : ''}`;
@@ -29,7 +35,8 @@ export function printSummary(reports: readonly TestFileReport[]): boolean {
   printSlowest(reports);
   for (const report of failures) printProblems(report);
   const skipped = sum(reports, (report) => report.skipped);
-  if (skipped > 0) console.log(`${skipped} skipped: they belong to the long run, or need etcd`);
+  if (skipped > 0)
+    console.log(`${skipped} skipped: they belong to the long run, or cannot run here`);
   const passed = sum(reports, (report) => report.passed);
   const failed = sum(reports, (report) => report.failed);
   console.log(`${passed} passed, ${failed} failed`);
@@ -53,7 +60,10 @@ function printProblems({ file, earlierFiles, output, problems }: TestFileReport)
   const again = new Set(
     [...output.matchAll(RERUN_HINT)].map(([, found]) => found.replace('<this test>', nameOf(file))),
   );
-  again.add(`${process.env.LONG === '1' ? 'LONG=1 ' : ''}node ${nameOf(file)}`);
+  const settings = Object.entries(process.env)
+    .filter(([name]) => SETTINGS.test(name))
+    .map(([name, value = '']) => `${name}=${/^[\w./-]*$/.test(value) ? value : `'${value}'`}`);
+  again.add([...settings, process.execPath, nameOf(process.argv[1]), nameOf(file)].join(' '));
   for (const command of again) console.log(`      again: ${command}`);
   if (earlierFiles.length > 0)
     console.log(`      in one process after: ${earlierFiles.map(nameOf).join(' ')}`);
@@ -67,4 +77,25 @@ function nameOf(file: string): string {
 
 function sum<T>(items: readonly T[], count: (item: T) => number): number {
   return items.reduce((total, item) => total + count(item), 0);
+}
+
+/**
+ * Maps locations in compiled files to source locations. `--enable-source-maps` would do the same, but every
+ * thread would then read the map of every module that it loads.
+ */
+function withSourceLocations(text: string): string {
+  const maps = new Map<string, SourceMap | undefined>();
+  return text.replace(LOCATION, (location: string, file: string, line: string, column: string) => {
+    const url = file.startsWith('file:') ? file : pathToFileURL(file).href;
+    if (!maps.has(url)) maps.set(url, mapOf(url));
+    const entry = maps.get(url)?.findEntry(Number(line) - 1, Number(column) - 1);
+    if (entry === undefined || !('originalSource' in entry)) return location;
+    const source = fileURLToPath(new URL(entry.originalSource, url));
+    return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
+  });
+}
+
+function mapOf(url: string): SourceMap | undefined {
+  const path = `${fileURLToPath(url)}.map`;
+  return existsSync(path) ? new SourceMap(JSON.parse(readFileSync(path, 'utf8'))) : undefined;
 }

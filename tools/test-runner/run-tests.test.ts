@@ -2,15 +2,13 @@
  * Runs the runner on fixtures: one for each kind of broken file, and two that pass. Each broken file must
  * fail for its own reason, because a runner that cannot fail proves nothing.
  */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { isRepeat, isSlow } from './choose-files.ts';
-import { findTestFiles } from './find-test-files.ts';
-import { judge } from './verdict.ts';
+import { findTestFiles } from './choose-files.ts';
 
 const here = fileURLToPath(new URL('.', import.meta.url));
 const fixtures = join(here, 'fixtures');
@@ -52,15 +50,7 @@ const runTests = suite<{ all: Run }>('run-tests');
 
 runTests.before(async (context) => {
   // Run more files than there are cores, because some of them only wait.
-  context.all = await run(
-    '--deadline-s',
-    '1.5',
-    '--concurrency',
-    '4',
-    '--files-per-process',
-    '4',
-    fixtures,
-  );
+  context.all = await run('--deadline-s', '1.5', '--concurrency', '4', fixtures);
 });
 
 /** Each broken fixture, with the message that its report must contain. */
@@ -69,6 +59,8 @@ const reasons: readonly (readonly [fixture: string, says: RegExp])[] = [
   ['throwing-after', /hook "after" of suite "throwing-after" threw: Error: would not close/],
   ['thrown-non-error', /test "throws a string" .*a thrown non-Error: 'just a string'/],
   ['forgotten-run', /suite "forgotten" never ran: its \.run\(\) was forgotten/],
+  ['exclusive-test', /1 tests of suite "exclusive" never started/],
+  ['failing-property', /test "rejects every number" .*Property failed/],
   ['no-test', /no test: the file defines none/],
   ['live-worker', /hung: all tests ended, but something kept the process alive/],
   [
@@ -139,33 +131,23 @@ runTests('exits with code 1 when no test file was found', async () => {
   assert.is(code, 1);
 });
 
-runTests('does not treat a file as a repeat if it is slow or its imports depend on LONG', () => {
-  const filesOf = (name: string) => findTestFiles(`${here}/../..`, `${name}.test`);
-  assert.equal(filesOf('value-key').map(isRepeat), [true]);
-  assert.equal(filesOf('contracts').map(isRepeat), [false, false]);
-  assert.equal(filesOf('').filter(isSlow).filter(isRepeat), []);
+runTests('fails a file that uses too much CPU time', async () => {
+  const { output } = await run('--cpu-s', '0.001', join(fixtures, 'good.test.js'));
+  assert.match(output, /too slow: .*\n3 passed, 1 failed\n$/s);
+});
+
+runTests('prints a command that repeats a failed property with the same values', ({ all }) => {
+  const first = sectionOf(all.output, 'failing-property.test');
+  const command = /again: (.*FIRST_SEED=.*)/.exec(first)?.[1] ?? assert.unreachable(first);
+  const { stdout } = spawnSync('/bin/sh', ['-c', command], { env: { PATH: '' }, encoding: 'utf8' });
+  const [drawn, drawnAgain] = [first, stdout].map((text) => /drew \d+/.exec(text)?.[0]);
+  assert.ok(drawn);
+  assert.is(drawnAgain, drawn);
 });
 
 runTests('skips the fixtures folder when searching its parent', () => {
   assert.ok(existsSync(fixtures));
   assert.not.ok(findTestFiles(here).some((path) => path.includes('fixtures')));
-});
-
-runTests('reports tests that never started because of an .only elsewhere', () => {
-  const { failed, problems } = judge(
-    [
-      { type: 'SuiteDefined', suite: 0, title: 's' },
-      { type: 'TestDefined', suite: 0 },
-      { type: 'TestDefined', suite: 0 },
-      { type: 'SuiteRun', suite: 0 },
-      { type: 'TestStarted', suite: 0, name: 'one' },
-      { type: 'TestPassed', suite: 0, name: 'one', ms: 1 },
-      { type: 'Finished' },
-    ],
-    { code: 0, signal: null, isStuck: false, deadlineS: 1 },
-  );
-  assert.is(failed, 1);
-  assert.match(problems[0], /1 tests of suite "s" never started/);
 });
 
 runTests.run();

@@ -1,31 +1,21 @@
 /**
- * Runs the compiled test files, and prints how many tests passed. The default is the short run, which skips
- * the slow files. `LONG=1` selects the long run, which has more and larger tests.
- *
- *     node dist/tools/test-runner/run-tests.js [--filter TEXT] [--concurrency N] [--deadline-s N]
- *       [--files-per-process N] [--all] [--skip-repeats] [DIR]
- *
- * - `--filter` runs only the files whose paths contain TEXT.
- * - `--all` includes the slow files. `--filter` and the long run also include them.
- * - `--skip-repeats` skips the files that do the same in both runs. Use it for a long run after a short run.
- * - `--concurrency` sets how many files run at once. The default is twice the number of cores.
- * - `--deadline-s` fails a file that makes no progress for this long.
- * - `--files-per-process` sets how many files may run in turn in one process. See FILES_PER_PROCESS.
- *
- * The last line is `N passed, N failed`. The exit code is 1 if a test failed or none passed. verdict.ts
- * defines what counts as a failure.
+ * Runs the compiled test files. README.md describes the options, and what counts as a failure. The last line
+ * is `N passed, N failed`, and the exit code is 1 if a test failed or none passed.
  */
+import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
-import { resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
-import { isRepeat, isSlow } from './choose-files.ts';
-import { findTestFiles, groupFiles } from './find-test-files.ts';
+import { findTestFiles, groupFiles, isSlow } from './choose-files.ts';
 import { printFile, printSummary } from './report.ts';
 import { runTestFiles, type TestFileReport } from './test-file.ts';
-import { installStandIn } from './uvu-stand-in.ts';
 
+const DIST = fileURLToPath(new URL('../..', import.meta.url));
 /** Concurrent files per core. A test spends about half its time waiting for threads, disks and servers. */
 const FILES_PER_CORE = 2;
 /**
@@ -34,77 +24,83 @@ const FILES_PER_CORE = 2;
  */
 const FILES_PER_PROCESS = IS_LONG ? 1 : 12;
 
-interface Options {
-  readonly folder: string;
-  readonly filter: string;
-  readonly concurrency: number;
-  readonly deadlineS: number;
-  readonly filesPerProcess: number;
-  readonly includesSlow: boolean;
-  readonly includesRepeats: boolean;
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    filter: { type: 'string', default: '' },
+    all: { type: 'boolean', default: false },
+    concurrency: { type: 'string', default: `${FILES_PER_CORE * availableParallelism()}` },
+    'deadline-s': { type: 'string', default: IS_LONG ? '600' : '120' },
+    'cpu-s': { type: 'string', default: IS_LONG ? 'Infinity' : '60' },
+  },
+});
+const concurrency = positive('concurrency');
+const limits = { deadlineS: positive('deadline-s'), cpuSMax: positive('cpu-s') };
+
+process.env.FIRST_SEED ??= `${seedOfCommit()}`;
+installStandIn();
+const found = (positionals.length > 0 ? positionals : [DIST])
+  .flatMap((path) => findTestFiles(resolve(path)))
+  .filter((file) => file.includes(values.filter, DIST.length - 1));
+const includesSlow = IS_LONG || values.all || values.filter !== '' || positionals.length > 0;
+const files = found.filter((file) => includesSlow || !isSlow(file));
+if (files.length < found.length) {
+  console.log(`${found.length - files.length} slow files skipped: --all includes them`);
+}
+if (files.length === 0) console.log('no test file found');
+// Use smaller groups if there are few files, so that every concurrent slot has work.
+const waiting = groupFiles(files, Math.min(FILES_PER_PROCESS, files.length / concurrency));
+const done: TestFileReport[] = [];
+await Promise.all(Array.from({ length: concurrency }, runWaitingGroups));
+process.exitCode = printSummary(done) ? 0 : 1;
+
+async function runWaitingGroups(): Promise<void> {
+  for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
+    const reports = await runTestFiles(group, limits);
+    if (reports.length < group.length) waiting.unshift(group.slice(reports.length));
+    done.push(...reports);
+    reports.forEach(printFile);
+  }
 }
 
-const dist = fileURLToPath(new URL('../..', import.meta.url));
-const options = parseOptions(process.argv.slice(2));
-installStandIn(dist);
-const found = findTestFiles(options.folder, options.filter);
-const files = found.filter((file) =>
-  isSlow(file) ? options.includesSlow : options.includesRepeats || !isRepeat(file),
-);
-const slowSkipped = options.includesSlow ? 0 : found.filter(isSlow).length;
-const repeatsSkipped = found.length - files.length - slowSkipped;
-if (slowSkipped > 0) console.log(`${slowSkipped} files skipped: they belong to the long run`);
-if (repeatsSkipped > 0)
-  console.log(`${repeatsSkipped} files skipped: they belong to the short run`);
-if (files.length === 0) console.log(`no test file found in ${options.folder}`);
-const hasPassed = printSummary(await runAll(files, options));
-process.exitCode = hasPassed ? 0 : 1;
-
-function parseOptions(args: string[]): Options {
-  const { values, positionals } = parseArgs({
-    args,
-    allowPositionals: true,
-    options: {
-      filter: { type: 'string', default: '' },
-      concurrency: { type: 'string', default: `${FILES_PER_CORE * availableParallelism()}` },
-      'deadline-s': { type: 'string', default: '120' },
-      'files-per-process': { type: 'string', default: `${FILES_PER_PROCESS}` },
-      all: { type: 'boolean', default: false },
-      'skip-repeats': { type: 'boolean', default: false },
-    },
-  });
-  return {
-    folder: resolve(positionals[0] ?? dist),
-    filter: values.filter,
-    concurrency: positive('concurrency', values.concurrency),
-    deadlineS: positive('deadline-s', values['deadline-s']),
-    filesPerProcess: positive('files-per-process', values['files-per-process']),
-    includesSlow: IS_LONG || values.all || values.filter !== '',
-    includesRepeats: !values['skip-repeats'],
-  };
-}
-
-function positive(name: string, text: string): number {
-  const value = Number(text);
-  if (!(value > 0)) throw new RangeError(`the value must be a positive number: --${name}=${text}`);
+function positive(name: 'concurrency' | 'deadline-s' | 'cpu-s'): number {
+  const value = Number(values[name]);
+  if (!(value > 0))
+    throw new RangeError(`the value must be a positive number: --${name}=${values[name]}`);
   return value;
 }
 
-async function runAll(paths: readonly string[], options: Options): Promise<TestFileReport[]> {
-  // Use smaller groups if there are few files, so that every concurrent slot has work.
-  const waiting = groupFiles(
-    paths,
-    Math.min(options.filesPerProcess, paths.length / options.concurrency),
-  );
-  const done: TestFileReport[] = [];
-  const runQueue = async (): Promise<void> => {
-    for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
-      const reports = await runTestFiles(group, options.deadlineS);
-      if (reports.length < group.length) waiting.unshift(group.slice(reports.length));
-      done.push(...reports);
-      reports.forEach(printFile);
-    }
-  };
-  await Promise.all(Array.from({ length: options.concurrency }, runQueue));
-  return done;
+/** Derives a seed from the commit's hash, or draws a random seed outside a Git repository. */
+function seedOfCommit(): number {
+  const git = spawnSync('git', ['rev-parse', 'HEAD'], { cwd: DIST, encoding: 'utf8' });
+  return 1 + (git.status === 0 ? Number.parseInt(git.stdout.slice(0, 5), 16) : randomInt(16 ** 5));
+}
+
+/**
+ * Installs a stand-in for uvu in `dist/node_modules`, which Node searches first. In a test process, the
+ * stand-in exports the wrapper from test-process-worker.ts. Elsewhere it exports uvu unchanged.
+ *
+ * A module hook could do the same, but hooks run in a separate thread, and every module that a test loads
+ * would pass through that thread.
+ */
+function installStandIn(): void {
+  const target = join(DIST, 'node_modules', 'uvu');
+  if (existsSync(target)) return;
+  // Resolve from the parent of `dist`, where only the real uvu is visible.
+  const uvu = createRequire(join(DIST, '..', 'package.json')).resolve('uvu');
+  const draft = `${target}-${process.pid}`;
+  const exports = { '.': './index.js', './assert': './uvu/assert/index.mjs' };
+  const index = `import * as uvu from './uvu/dist/index.mjs';
+export const { exec, suite, test } = globalThis.observeUvu?.(uvu) ?? uvu;`;
+  mkdirSync(draft, { recursive: true });
+  writeFileSync(join(draft, 'package.json'), JSON.stringify({ type: 'module', exports }));
+  writeFileSync(join(draft, 'index.js'), index);
+  symlinkSync(dirname(dirname(uvu)), join(draft, 'uvu'), 'junction');
+  try {
+    renameSync(draft, target);
+  } catch (error) {
+    // Another runner may have installed the stand-in first.
+    rmSync(draft, { recursive: true });
+    if (!existsSync(target)) throw error;
+  }
 }

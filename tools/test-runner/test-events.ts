@@ -2,39 +2,16 @@
  * The events that a test process sends to the runner, as JSON lines on file descriptor 3.
  *
  * Each event is written synchronously. However the process dies (SIGKILL when it hangs, `process.exit`, or
- * a crash of Node), the runner has all earlier events and can name the test that was running. verdict.ts
- * evaluates the events.
+ * a crash of Node), the runner has all earlier events and can name the test that was running.
  */
 import { writeSync } from 'node:fs';
 
-/** Suites are numbered in the order of their definition in the process, because titles need not be unique. */
 export type TestEvent =
-  | { readonly type: 'SuiteDefined'; readonly suite: number; readonly title: string }
-  | { readonly type: 'TestDefined'; readonly suite: number }
-  | { readonly type: 'TestSkipped'; readonly suite: number }
-  | { readonly type: 'SuiteRun'; readonly suite: number }
-  | { readonly type: 'TestStarted'; readonly suite: number; readonly name: string }
-  | {
-      readonly type: 'TestPassed';
-      readonly suite: number;
-      readonly name: string;
-      readonly ms: number;
-    }
-  | {
-      readonly type: 'TestFailed';
-      readonly suite: number;
-      readonly name: string;
-      readonly message: string;
-    }
-  | {
-      readonly type: 'HookFailed';
-      readonly suite: number;
-      readonly hook: string;
-      readonly message: string;
-    }
-  | { readonly type: 'LoadFailed'; readonly message: string }
-  | { readonly type: 'Crashed'; readonly origin: string; readonly message: string }
-  | { readonly type: 'Finished' }
+  | { readonly type: 'Defined' | 'Skipped' | 'Finished' }
+  | { readonly type: 'Started'; readonly test: string }
+  | { readonly type: 'Passed'; readonly name: string; readonly ms: number }
+  /** After 'Failed' the process continues, and after 'Crashed' it exits. */
+  | { readonly type: 'Failed' | 'Crashed'; readonly problem: string }
   /** The reply to LIST_RESOURCES_SIGNAL. */
   | { readonly type: 'Stuck'; readonly resources: readonly string[] }
   /** The last event of a test file. `cpuS` includes the child processes that were waited for. */

@@ -7,11 +7,47 @@
  * and then killed. After its last test, printing no longer counts, and the limit is at most LINGER_MS_MAX.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { extname } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { LoadAwareDeadline } from '../../shared-memory/testing/load-aware-deadline.ts';
-import { EVENT_FD, LIST_RESOURCES_SIGNAL, NEXT_FILE, parseEvents } from './test-events.ts';
-import { judge, type Verdict } from './verdict.ts';
+import {
+  EVENT_FD,
+  LIST_RESOURCES_SIGNAL,
+  NEXT_FILE,
+  parseEvents,
+  type TestEvent,
+} from './test-events.ts';
+
+export interface Limits {
+  /** How long a file may be silent. */
+  readonly deadlineS: number;
+  /** How much CPU time a file may use. */
+  readonly cpuSMax: number;
+}
+
+/** How the process exited. `isStuck` means that the runner ended it. */
+interface ProcessEnd {
+  readonly code: number | null;
+  readonly signal: string | null;
+  readonly isStuck: boolean;
+}
+
+interface Verdict {
+  readonly passed: number;
+  /** At least 1 if there is any problem, even if every test passed. */
+  readonly failed: number;
+  readonly skipped: number;
+  /** One message per problem. Empty if and only if the file passed. */
+  readonly problems: readonly string[];
+  /** The file's elapsed time, or 0 if the process was killed. */
+  readonly seconds: number;
+  /** The file's CPU time in seconds, or 0 if the process was killed. */
+  readonly cpuS: number;
+  /** The slowest test. */
+  readonly slowest: { readonly name: string; readonly ms: number };
+}
 
 export interface TestFileReport extends Verdict {
   readonly file: string;
@@ -43,9 +79,9 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => pr
  */
 export async function runTestFiles(
   files: readonly string[],
-  deadlineS: number,
+  limits: Limits,
 ): Promise<TestFileReport[]> {
-  const deadlineMs = deadlineS * 1000;
+  const deadlineMs = limits.deadlineS * 1000;
   const child = spawn(process.execPath, [testProcess, ...files], {
     // No test connects to another machine, and parsing extra certificates triples Node's startup time.
     env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
@@ -69,11 +105,11 @@ export async function runTestFiles(
   });
 
   const closed = new Promise((resolve) => child.once('close', resolve));
-  const { code, signal } = await exitOf(child);
+  const [code, signal] = await once(child, 'exit');
   watchdog.end();
   // Leftover processes would hold the pipes open and disturb the next file.
   killGroup(child);
-  await Promise.race([closed, sleep(PIPES_CLOSE_MS_MAX)]);
+  await Promise.race([closed, sleep(PIPES_CLOSE_MS_MAX, undefined, { ref: false })]);
   running.delete(child);
 
   const eventsByFile = events().split(NEXT_FILE);
@@ -81,15 +117,66 @@ export async function runTestFiles(
   return eventsByFile.map((text, i) => {
     const isLast = i === eventsByFile.length - 1;
     const end = isLast ? { code, signal, isStuck } : { code: 0, signal: null, isStuck: false };
-    const verdict = judge(parseEvents(text), { ...end, deadlineS });
-    const earlierFiles = files.slice(0, i);
     return {
-      ...verdict,
+      ...judge(parseEvents(text), end, limits),
       file: files[i],
-      earlierFiles,
+      earlierFiles: files.slice(0, i),
       output: outputs.at(i - eventsByFile.length) ?? '',
     };
   });
+}
+
+/** Decides whether a file passed. */
+function judge(events: readonly TestEvent[], end: ProcessEnd, limits: Limits): Verdict {
+  const count = (wanted: TestEvent['type']) => events.filter(({ type }) => type === wanted).length;
+  const [defined, skipped, passed] = [count('Defined'), count('Skipped'), count('Passed')];
+  const { seconds = 0, cpuS = 0 } = events.find((event) => event.type === 'Ended') ?? {};
+  const problems = events.flatMap((event) => ('problem' in event ? [event.problem] : []));
+  const abnormalEnd = explainEnd(events, end, limits);
+  if (abnormalEnd !== undefined) problems.push(abnormalEnd);
+  if (count('Finished') > 0 && defined + skipped === 0)
+    problems.push('no test: the file defines none');
+  if (problems.length === 0 && end.code !== 0) {
+    problems.push(`crashed: exit code ${end.code} although every test passed`);
+  }
+  if (cpuS > limits.cpuSMax) {
+    problems.push(
+      `too slow: the file used more than ${limits.cpuSMax} s of CPU; use inLongRun() or amount()`,
+    );
+  }
+  const [slowest = { name: '', ms: 0 }] = events
+    .filter((event) => event.type === 'Passed')
+    .sort((a, b) => b.ms - a.ms);
+  const failed = Math.max(defined - passed, problems.length > 0 ? 1 : 0);
+  return { passed, failed, skipped, problems, seconds, cpuS, slowest };
+}
+
+/** Returns a message if the process hung or died, and no event has explained why. */
+function explainEnd(
+  events: readonly TestEvent[],
+  end: ProcessEnd,
+  limits: Limits,
+): string | undefined {
+  const isFinished = events.some(({ type }) => type === 'Finished');
+  const last = events.findLast(({ type }) => ['Started', 'Passed', 'Failed'].includes(type));
+  const place = last?.type === 'Started' ? last.test : 'between tests';
+  if (end.isStuck) {
+    const active = events.find((event) => event.type === 'Stuck')?.resources;
+    // Node lists a worker only by its pipes, so the message names the likely causes.
+    const cause = active
+      ? `a worker, timer or socket; active: ${active.join(', ') || 'unknown'}`
+      : 'no reply: an endless loop or a blocking call';
+    return isFinished
+      ? `hung: all tests ended, but something kept the process alive (${cause})`
+      : `hung: no progress for ${limits.deadlineS} s, ${place} (${cause})`;
+  }
+  if (events.some(({ type }) => type === 'Crashed')) return undefined;
+  if (end.signal !== null) {
+    return `crashed: killed by ${end.signal}, ${isFinished ? 'after its tests ended' : place}`;
+  }
+  return isFinished
+    ? undefined
+    : `crashed: the process exited early, with code ${end.code}, ${place}`;
 }
 
 function killGroup(child: ChildProcess): void {
@@ -123,19 +210,4 @@ function collect(
     });
   }
   return () => text;
-}
-
-function exitOf(child: ChildProcess): Promise<{ code: number | null; signal: string | null }> {
-  return new Promise((resolve, reject) => {
-    child.once('error', reject);
-    child.once('exit', (code, signal) => {
-      resolve({ code, signal });
-    });
-  });
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms).unref();
-  });
 }

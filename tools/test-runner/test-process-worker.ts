@@ -4,6 +4,9 @@
  *
  *     node test-process-worker.js /abs/path/of/x.test.js … 3>events
  *
+ * uvu's own results are not enough: it ignores a suite without a `.run()` call, and swallows errors thrown
+ * by hooks. So the stand-in that run-tests.ts installs gives test files a wrapper, which reports events.
+ *
  * Globals are set here rather than with `--import`, because worker threads inherit the process's options
  * and would each load that module again.
  */
@@ -11,10 +14,24 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import { inspect } from 'node:util';
+import { isNativeError } from 'node:util/types';
 import { setFlagsFromString } from 'node:v8';
+import type { Callback, Test } from 'uvu';
+import { IS_LONG, SEED } from '../../shared-memory/testing/amounts.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
-import { beginFile, describe, observed } from './observed-uvu.ts';
 import { emitEvent, LIST_RESOURCES_SIGNAL, NEXT_FILE } from './test-events.ts';
+
+type Uvu = typeof import('uvu');
+
+interface SuiteState {
+  readonly title: string;
+  /** The number of tests that are defined and have not started. */
+  waiting: number;
+  /** True if `.run()` was called after the last definition. uvu never runs later tests. */
+  hasRun: boolean;
+  hasHookFailed: boolean;
+}
 
 const files = process.argv.splice(2);
 /** The unit of CPU times in /proc, on every Linux architecture. */
@@ -24,13 +41,15 @@ const MAPPED_BYTES_MAX = 2 ** 30;
 
 // Delay optimization: most tests finish before it pays off, and it would take a quarter of the short run's
 // time. Later versions of Node do not have this flag.
-if (process.env.LONG !== '1' && process.version.startsWith('v20.')) {
+if (!IS_LONG && process.version.startsWith('v20.')) {
   setFlagsFromString('--interrupt-budget=1000000');
 }
 
 // uvu reads UVU_DEFER once, on load, and then starts no test until exec() is called.
 Object.assign(globalThis, { UVU_DEFER: 1, observeUvu: observed });
 
+/** The suites of the current file. */
+const suites = new Set<SuiteState>();
 let used = { seconds: 0, cpuS: 0 };
 
 process.on('exit', endFile);
@@ -39,16 +58,19 @@ process.on(LIST_RESOURCES_SIGNAL, () => {
   process.exit(1);
 });
 process.on('uncaughtExceptionMonitor', (thrown: unknown, origin) => {
-  emitEvent({ type: 'Crashed', origin, message: describe(thrown) });
+  emitEvent({ type: 'Crashed', problem: `crashed: ${origin}: ${describe(thrown)}` });
 });
 
 for (const file of files) {
   // Make the file look like the main script, because tests print the command that reruns them.
   process.argv[1] = file;
-  beginFile();
+  // Reset uvu's queue BEFORE loading the file, so that uvu runs only this file's suites.
+  Object.assign(globalThis, { UVU_QUEUE: [[null]], UVU_INDEX: 0 });
+  suites.clear();
   await load(file);
   const { exec } = await import('uvu');
   await exec();
+  suites.forEach(reportUnrunTests);
   emitEvent({ type: 'Finished' });
   if (file === files.at(-1)) break;
   await once(process, 'beforeExit');
@@ -74,10 +96,14 @@ function endFile(): void {
 }
 
 async function load(path: string): Promise<void> {
+  // Without this, fast-check draws a seed that no command can repeat.
+  if (readFileSync(path, 'utf8').includes("from 'fast-check'")) {
+    (await import('fast-check')).configureGlobal({ seed: SEED });
+  }
   try {
     await loadModule(path);
   } catch (thrown) {
-    emitEvent({ type: 'LoadFailed', message: describe(thrown) });
+    emitEvent({ type: 'Crashed', problem: `crashed while loading: ${describe(thrown)}` });
     console.error(thrown);
     process.exit(1);
   }
@@ -114,4 +140,113 @@ function childrenSeconds(): number {
   } catch {
     return 0;
   }
+}
+
+function observed({ exec, suite, test }: Uvu): Uvu {
+  return {
+    exec,
+    suite(title = '', context) {
+      const state = newSuite(title);
+      suites.add(state);
+      return observe(suite(title, context), state);
+    },
+    // uvu's default suite exists in every file, so it is checked only if the file defines a test in it.
+    test: observe(test, newSuite('')),
+  };
+}
+
+function newSuite(title: string): SuiteState {
+  return { title, waiting: 0, hasRun: false, hasHookFailed: false };
+}
+
+function observe<T>(real: Test<T>, state: SuiteState): Test<T> {
+  const define =
+    (register: (name: string, handler: Callback<T>) => void) =>
+    (name: string, handler: Callback<T>): void => {
+      suites.add(state);
+      state.waiting++;
+      state.hasRun = false;
+      emitEvent({ type: 'Defined' });
+      register(name, watchTest(state, name, handler));
+    };
+  const hook = (name: 'before' | 'after') =>
+    Object.assign((handler: Callback<T>) => real[name](watchHook(state, name, handler)), {
+      each: (handler: Callback<T>) => real[name].each(watchHook(state, `${name}.each`, handler)),
+    });
+  return Object.assign(define(real), {
+    only: define(real.only),
+    skip(): void {
+      emitEvent({ type: 'Skipped' });
+      real.skip();
+    },
+    before: hook('before'),
+    after: hook('after'),
+    run(): void {
+      state.hasRun = true;
+      real.run();
+    },
+  });
+}
+
+function watchTest<T>(state: SuiteState, name: string, handler: Callback<T>): Callback<T> {
+  const test = `test "${name}" of suite "${state.title}"`;
+  return async (context) => {
+    state.waiting--;
+    emitEvent({ type: 'Started', test });
+    const startMs = performance.now();
+    try {
+      await handler(context);
+    } catch (thrown) {
+      fail(`${test} failed: ${describe(thrown)}`);
+      throw asError(thrown);
+    }
+    emitEvent({ type: 'Passed', name, ms: performance.now() - startMs });
+  };
+}
+
+function watchHook<T>(state: SuiteState, hook: string, handler: Callback<T>): Callback<T> {
+  return async (context) => {
+    try {
+      await handler(context);
+    } catch (thrown) {
+      state.hasHookFailed = true;
+      fail(`hook "${hook}" of suite "${state.title}" threw: ${describe(thrown)}`);
+      // uvu does not report hook errors, so print the stack to the file's output.
+      console.error(asError(thrown));
+      throw asError(thrown);
+    }
+  };
+}
+
+function reportUnrunTests({ title, waiting, hasRun, hasHookFailed }: SuiteState): void {
+  if (!hasRun) fail(`suite "${title}" never ran: its .run() was forgotten`);
+  // A hook failure is already reported, and explains why tests never started.
+  else if (waiting > 0 && !hasHookFailed) {
+    fail(`${waiting} tests of suite "${title}" never started (an .only elsewhere?)`);
+  }
+}
+
+function fail(problem: string): void {
+  emitEvent({ type: 'Failed', problem });
+}
+
+/** Summarizes an error in one line for the list of problems. The full error is in the file's output. */
+function describe(thrown: unknown): string {
+  if (!isError(thrown)) return `a thrown non-Error: ${inspect(thrown)}`;
+  const lines = thrown.message.split('\n');
+  // Skip the reproduction hint, which the report prints separately.
+  const what = lines.find((line) => !/^again with:/.test(line)) ?? lines[0];
+  return `${thrown.name}: ${what}`;
+}
+
+/**
+ * Wraps a thrown non-Error. uvu's formatter crashes on values without a name and a stack, and then loses
+ * the failure.
+ */
+function asError(thrown: unknown): Error {
+  return isError(thrown) ? thrown : new Error(describe(thrown));
+}
+
+function isError(thrown: unknown): thrown is Error {
+  return isNativeError(thrown) || thrown instanceof Error;
 }

@@ -1,5 +1,5 @@
 /** Mutation testing: breaks one rule in a copy of the compiled sources and checks that a test catches it. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -11,9 +11,9 @@ import {
 } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { dirname, extname, join } from 'node:path';
+import { dirname, extname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
+import { IS_LONG, inLongRun, SEED, SHARE } from '../../../shared-memory/testing/amounts.ts';
 import { LoadAwareDeadline } from '../../../shared-memory/testing/load-aware-deadline.ts';
 
 export interface Mutation {
@@ -59,6 +59,10 @@ const INDEX = ['tango-objects/tango', 'common/tango-error']
 const TIMEOUT_MS = 100_000;
 /** uvu prints this as soon as a case has failed, and the reason after the last case. */
 const FAILED_CASE = /✘/;
+/** How many commits count as recent. */
+const RECENT_COMMITS = 20;
+/** How many mutants of one suite run because of a recent change. A single commit may touch every module. */
+const CHANGED_MUTANTS_MAX = 10;
 
 class MutantCopy {
   /** The original text of the currently edited modules, by path. */
@@ -141,6 +145,39 @@ async function runTest(folder: string, [test, words, own]: CatchingTest, enough?
   return { status, output };
 }
 
+/**
+ * Returns all mutants in the long run, and one in the short run. If SHARE is set, returns the mutants whose
+ * module or test has changed most recently, and that share of the rest. The seed varies the choice.
+ */
+function chooseMutants(all: readonly Mutant[]): readonly Mutant[] {
+  if (IS_LONG) return all;
+  if (SHARE === 0) return [all[0]];
+  const rotated = all.map((_, i) => all[(i + SEED) % all.length]);
+  const touched = recentlyChangedFiles().flatMap((path) =>
+    rotated.filter((mutant) => sourcesOf(mutant).includes(path)),
+  );
+  const changed = [...new Set(touched)].slice(0, CHANGED_MUTANTS_MAX);
+  const rest = rotated.filter((mutant) => !changed.includes(mutant));
+  return [...changed, ...rest.filter((_, i) => i % Math.round(1 / SHARE) === 0)];
+}
+
+/** Returns the paths of the latest commit first. Returns none outside a Git repository. */
+function recentlyChangedFiles(): string[] {
+  const args = ['log', `-${RECENT_COMMITS}`, '--format=', '--name-only'];
+  const git = spawnSync('git', args, { cwd: ROOT, encoding: 'utf8' });
+  return git.status === 0 ? git.stdout.split('\n') : [];
+}
+
+function sourcesOf(mutant: Mutant): string[] {
+  const modules = [mutant, ...(mutant.with ?? [])].flatMap(({ file }) => file);
+  const tests = testsOf(mutant).map(([test]) => `${test}.test`);
+  return [...modules, ...tests].map((name) => `${name}.ts`);
+}
+
+function testsOf({ seenBy, andBy }: Mutant): CatchingTest[] {
+  return andBy === undefined ? [seenBy] : [seenBy, andBy];
+}
+
 /** The part of a uvu suite that testMutants() uses. */
 interface Suite {
   (name: string, body: () => void | Promise<void>): void;
@@ -150,13 +187,13 @@ interface Suite {
 }
 
 /**
- * Defines a test for each mutant; the short run tests only one. `MUTANT=words` selects the mutants with
- * these words in their description or test file, and `VERBOSE=1` prints the test output.
+ * Checks that all mutants match, and defines a test for each chosen mutant. `MUTANT=words` selects the
+ * mutants with these words in their description or test file, and `VERBOSE=1` prints the test output.
  */
 export function testMutants(mutants: Suite, all: readonly Mutant[]): void {
   const { MUTANT, VERBOSE } = process.env;
   const isNamed = ({ what, seenBy }: Mutant) => `${seenBy[0]} ${what}`.includes(MUTANT ?? '');
-  const chosen = MUTANT === undefined ? someOf(all, 1) : all.filter(isNamed);
+  const chosen = MUTANT === undefined ? chooseMutants(all) : all.filter(isNamed);
   const source = new MutantCopy();
   const edit = (mutant: Mutant): string => source.edit(mutant, ...(mutant.with ?? []));
   mutants.before(() => source.open());
@@ -170,8 +207,8 @@ export function testMutants(mutants: Suite, all: readonly Mutant[]): void {
   });
 
   for (const mutant of chosen) {
-    const { what, seenBy, andBy, isHarmless = false } = mutant;
-    for (const by of andBy === undefined ? [seenBy] : [seenBy, andBy]) {
+    const { what, isHarmless = false } = mutant;
+    for (const by of testsOf(mutant)) {
       mutants(`${by[0]} ${isHarmless ? 'accepts' : 'catches'} that ${what}`, async () => {
         const expected = by[1] instanceof RegExp ? by[1] : FAILED_CASE;
         const enough = VERBOSE || isHarmless ? undefined : expected;
@@ -179,7 +216,10 @@ export function testMutants(mutants: Suite, all: readonly Mutant[]): void {
         if (VERBOSE) console.log(`${what}\n${output}`);
         const isCaught = FAILED_CASE.test(output) && expected.test(output);
         if (isHarmless ? status === 0 : isCaught) return;
-        throw new Error(`expected ${isHarmless ? 'success' : expected}: ${output}`);
+        const command = `MUTANT=${JSON.stringify(what)} node ${relative('.', process.argv[1])}`;
+        throw new Error(
+          `expected ${isHarmless ? 'success' : expected}: ${output}\nrepeat: ${command}`,
+        );
       });
     }
   }

@@ -1,0 +1,104 @@
+# The steps of .ci/run and .ci/long, and the functions that run and time them.
+set -uo pipefail
+cd "$(dirname "$0")/.."
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
+# step NAME COMMAND...: runs the command, and records its times and its numbers of tests.
+step() {
+  local name=$1 verdict='ok  ' passed failed log TIMEFORMAT='%0R %0U %0S' seconds user system
+  shift
+  log=$(mktemp -p "$scratch")
+  echo "=== $name"
+  { time "$@" 2>&1 < /dev/null | tee "$log"; } 2> "$log.time" || verdict=FAIL
+  read -r seconds user system < <(tail -n 1 "$log.time")
+  read -r passed _ failed _ < <(grep -E '^[0-9]+ passed, [0-9]+ failed$' "$log" | tail -n 1)
+  # A step that fails outside any test counts as one failure.
+  [ "$verdict" = FAIL ] && [ "${failed:-0}" = 0 ] && failed=1
+  echo "${passed:-0} ${failed:-0}" >> "$scratch/counts"
+  printf '%s %5d s, CPU %5d s  %s\n' "$verdict" "$seconds" $((user + system)) "$name" |
+    tee -a "$scratch/times"
+  [ "$verdict" != FAIL ]
+}
+
+# Runs a step beside the next steps. join_background waits for it, and prints its output.
+background_step() {
+  step "$@" > "$scratch/background" &
+  background=$!
+}
+
+join_background() {
+  wait "$background"
+  local status=$?
+  cat "$scratch/background"
+  return "$status"
+}
+
+# Prints the time of each step and the sum of all tests, and exits with code 1 if anything has failed.
+finish() {
+  printf '\n%s\n%10d s in all\n' "$(cat "$scratch/times")" "$SECONDS"
+  awk '{ passed += $1; failed += $2 }
+    END { print passed " passed, " failed " failed"; exit (failed > 0) }' "$scratch/counts"
+  exit
+}
+
+# Prints a command's output only if the command fails.
+quietly() {
+  local output
+  output=$(mktemp -p "$scratch")
+  "$@" > "$output" 2>&1 || { tail -n 20 "$output" && echo "failed: $*" && false; }
+}
+
+apt_install() { quietly apt-get update && quietly apt-get install -y --no-install-recommends "$@"; }
+conda_install() { quietly micromamba create -y -c conda-forge -p "$@"; }
+
+# As `npm test`, without building again.
+run_tests() { node dist/tools/test-runner/run-tests.js "$@"; }
+
+# The newest release with long-term support; `node` may be the oldest that is supported.
+node24=/opt/node24
+[ -x "$node24/bin/node" ] || node24=/tmp/node24
+
+install_etcd() {
+  { command -v etcd && command -v etcdctl; } || apt_install etcd-server etcd-client ||
+    { conda_install /tmp/etcd etcd && ln -sf /tmp/etcd/bin/etcd{,ctl} /usr/local/bin; }
+}
+
+# Without etcd or Node 24, many tests would be skipped, so this step fails instead.
+install_etcd_and_node24() {
+  install_etcd && etcd --version &&
+    { [ -x "$node24/bin/node" ] || conda_install "$node24" nodejs=24; } && "$node24/bin/node" --version
+}
+
+# Every file in its short size. This pass also has the suites that other packages ship for their stores, which
+# need a newer Node, and the older major versions of those packages.
+test_with_node24() (
+  export PATH=$node24/bin:$PATH SUITES=1
+  quietly npm ci --prefix adapters/testing/suites && run_tests --all
+)
+
+# Windows' Node under Wine.
+test_with_wine() (
+  export WINEPREFIX=/tmp/wine-prefix WINEDEBUG=-all WINEDLLOVERRIDES='mscoree=;mshtml='
+  export WINDOWS_NODE=/tmp/windows-node/node.exe
+  { command -v wine || apt_install wine wine64; } &&
+    { [ -f "$WINDOWS_NODE" ] || conda_install "${WINDOWS_NODE%/*}" --platform win-64 nodejs=22; } &&
+    quietly wine wineboot -i && quietly wine winecfg -v win10 &&
+    run_tests --deadline-s 600 --filter systems/wine
+)
+
+# The packed package, also in the oldest version of Bun that is supported.
+test_package() {
+  quietly npm install --prefix /tmp/bun bun@1.5.0 &&
+    TANGOLOG_BUN=/tmp/bun/node_modules/.bin/bun run_tests dist/tools/package
+}
+
+# The scripts of the moving guides, against the real stores. Nothing is measured here, and SQLite compiles much
+# faster without optimization.
+test_guides() {
+  local redis=/tmp/redis/bin/redis-server
+  { [ -x "$redis" ] || conda_install /tmp/redis redis-server; } &&
+    { command -v java || apt_install default-jre-headless; } && quietly apt-get update &&
+    CFLAGS=-O0 npm ci --prefix bench/peers && quietly sh bench/peers/zookeeper.sh &&
+    TANGOLOG_REDIS=$redis PEERS=1 LONG=1 run_tests --filter guides
+}
