@@ -7,8 +7,8 @@
  * constructor accesses, and rejects sharing that it cannot support.
  */
 import { EventEmitter } from 'node:events';
+import { types } from 'node:util';
 import { TangoError, type TangoSortedMap } from '../index.ts';
-import { storedKeysOf } from './cache-keys.ts';
 import { clientKeyOf } from './hits.ts';
 import { MapAccess } from './map-access.ts';
 import { checkSortedMap, type GivenSortedMap, ttlOf } from './maps.ts';
@@ -217,7 +217,7 @@ export abstract class CacheStore extends EventEmitter {
     return this.olderKeyvs === 0 && Boolean(this.#namespace);
   }
 
-  /** Returns the keys of the map that may hold the entry for `key`. See cache-keys.ts. */
+  /** Returns the keys of the map that may hold the entry for `key`. */
   #keysOf(key: string): CacheKey[] {
     if (!this.#hasTextKeys) return [this.#keyOf(key)];
     return storedKeysOf(key).map((stored) => this.#keyOf(stored as string));
@@ -270,4 +270,33 @@ export function sharedStoreError(): TangoError {
     'this call is not supported on a store shared by Keyv instances with different namespaces or versions: ' +
     'call store(map) once for each Keyv; the stores can share the map';
   return new TangoError('ERR_UNSUPPORTED', text);
+}
+
+// The keys of a Keyv 6 with a namespace. Keyv's own stores join the namespace and the key into one string, so
+// `42` and `'42'` are the same key. Earlier versions of this adapter stored a key with its type, and those
+// entries remain readable until the key is set or deleted.
+
+const INTEGER = /^(0|-?[1-9]\d*)$/;
+const KEYWORDS = new Map([null, false, true].map((value) => [String(value), value]));
+
+/**
+ * Returns every key under which the entry for `key` may be stored, in the order in which to try them. New
+ * entries are stored under `clientKeyOf(key)`.
+ */
+function storedKeysOf(key: unknown): unknown[] {
+  const text = clientKeyOf(key);
+  // An earlier version may have stored different values for 42 and '42', so the given primitive comes first.
+  const keys: unknown[] = typeof key === 'object' || key === undefined ? [text] : [key, text];
+  if (String(Number(text)) === text) keys.push(Number(text));
+  if (INTEGER.test(text)) keys.push(BigInt(text));
+  if (KEYWORDS.has(text)) keys.push(KEYWORDS.get(text));
+  if (isSortable(key)) keys.push(key);
+  return [...new Set(keys)];
+}
+
+/** Returns true if a sorted map accepts the key. */
+function isSortable(key: unknown): boolean {
+  if (Array.isArray(key)) return Array.from(key).every(isSortable);
+  if (typeof key !== 'object') return key !== undefined;
+  return key === null || types.isDate(key) || types.isUint8Array(key);
 }

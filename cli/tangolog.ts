@@ -1,11 +1,17 @@
 /** The `tangolog` program. The build writes dist/bench/tangolog.js, which calls runIfMain(). */
 import { realpathSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
-import { Command } from 'commander';
+import { Command, CommanderError } from 'commander';
 import type { BenchOptions } from '../bench/experiments/bench-command.ts';
+import { runCommand } from '../bench/run/run-command.ts';
+import { simulateCommand } from '../bench/simulate/simulate-command.ts';
 import { hint, show } from '../common/arguments.ts';
 import { UsageError } from '../common/text/option-values.ts';
-import { type CommandFactory, EXIT_FAILED, loadCommandIfNamed, runCommands } from './commands.ts';
+import { storeCommands } from './store-tools/store-commands.ts';
+
+const EXIT_FAILED = 1;
+const EXIT_USAGE = 2;
 
 const SWEEP_HELP = `
 A sweep measures every combination of a workload's knobs several times and writes a report:
@@ -23,6 +29,45 @@ export async function runIfMain(url: string): Promise<void> {
   process.exitCode = await tangolog(process.argv.slice(2));
 }
 
+/** Parses the arguments and runs the command. Resolves to the exit code, and never rejects. */
+export async function tangolog(args: readonly string[]): Promise<number> {
+  const program = buildProgram();
+  let exitCode = 0;
+  const onExit = (code: number): void => {
+    exitCode = code;
+  };
+  try {
+    program.addCommand(await benchCommandFor(args, onExit));
+    program.addCommand(
+      await loadCommandIfNamed(args, 'compare', 'compare two sweeps', async () => {
+        const { compareCommand } = await import('../bench/compare/compare-command.ts');
+        return compareCommand();
+      }),
+    );
+    program.addCommand(
+      await loadCommandIfNamed(args, 'top', 'watch a running log in the terminal', async () => {
+        const { topCommand } = await import('./top/top-command.ts');
+        return topCommand();
+      }),
+    );
+    program.addCommand(simulateCommand());
+    for (const command of storeCommands(onExit)) program.addCommand(command);
+    for (const command of [program, ...program.commands]) {
+      command.exitOverride().configureOutput({ outputError: () => {} });
+    }
+    await program.parseAsync(args, { from: 'user' });
+    return exitCode;
+  } catch (error) {
+    if (error instanceof CommanderError && error.exitCode === 0) return 0;
+    const usage = error instanceof UsageError || error instanceof CommanderError;
+    if (!(error instanceof CommanderError)) console.error(messageOf(error));
+    // The code 'commander.help' means that no command was given, and commander has already printed the help.
+    else if (error.code !== 'commander.help')
+      console.error(describeUsageError(error, program, args));
+    return usage ? EXIT_USAGE : EXIT_FAILED;
+  }
+}
+
 /**
  * Exits with an error if output fails (a full disk or a closed pipe), since partial output can look
  * complete.
@@ -33,18 +78,6 @@ function onBrokenOutput(error: NodeJS.ErrnoException): void {
   // If standard error itself is broken, only the exit code reports the failure.
   console.error(`the output cannot be written: ${reason}`);
   process.exit(EXIT_FAILED);
-}
-
-/** Runs the command line and resolves to the exit code. Never rejects. */
-export function tangolog(args: readonly string[]): Promise<number> {
-  const benchmarkCommands: CommandFactory = async (_args, onExit) => [
-    await benchCommandFor(args, onExit),
-    await loadCommandIfNamed(args, 'compare', 'compare two sweeps', async () => {
-      const { compareCommand } = await import('../bench/compare/compare-command.ts');
-      return compareCommand();
-    }),
-  ];
-  return runCommands(args, benchmarkCommands);
 }
 
 /**
@@ -97,4 +130,81 @@ async function runExperiments(given: readonly string[], options: BenchOptions): 
   const exitCode = await benchCommand(chosen, options);
   if (options.list) console.log(`\n${await listSweeps()}`);
   return exitCode;
+}
+
+function buildProgram(): Command {
+  return (
+    new Command('tangolog')
+      .description(
+        'inspects, maintains, stress-tests and benchmarks tangolog, an embedded database for Node.js',
+      )
+      // Resolving by package name works in the sources, in dist and in an installed package.
+      .version(createRequire(import.meta.url)('tangolog/package.json').version)
+      .helpCommand(false)
+      .addCommand(runCommand())
+  );
+}
+
+/**
+ * Loads the command if the first argument is its name. Otherwise returns a stub with only its help summary,
+ * so that the command's modules are not loaded.
+ */
+async function loadCommandIfNamed(
+  [requested]: readonly string[],
+  name: string,
+  summary: string,
+  make: () => Promise<Command>,
+): Promise<Command> {
+  return requested === name ? await make() : new Command(name).summary(summary);
+}
+
+/** Describes a usage error in one sentence. */
+function describeUsageError(
+  error: CommanderError,
+  program: Command,
+  args: readonly string[],
+): string {
+  const [, quoted = ''] = /'([^']*)'/.exec(error.message) ?? [];
+  const name = args.find((arg) => !arg.startsWith('-'));
+  const command = program.commands.find((subcommand) => subcommand.name() === name) ?? program;
+  switch (error.code) {
+    case 'commander.unknownCommand': {
+      const names = program.commands.map((subcommand) => subcommand.name());
+      return `tangolog has no command ${show(quoted)}${hint(quoted, names)}`;
+    }
+    case 'commander.unknownOption': {
+      const [flag] = quoted.split('=', 1);
+      const known = command.options.map((option) => option.long ?? option.flags);
+      return `${command.name()} has no option ${flag}${hint(flag, [...known, '--help'])}`;
+    }
+    case 'commander.optionMissingArgument': {
+      const option = command.options.find(({ flags }) => flags === quoted);
+      return `${option?.long} needs a value: ${option?.description}`;
+    }
+    case 'commander.excessArguments':
+      return describeExcessArguments(command);
+    case 'commander.missingArgument': {
+      const missing = command.registeredArguments.find((argument) => argument.name() === quoted);
+      return `${command.name()} needs an argument: ${missing?.description}`;
+    }
+    default:
+      return error.message.replace(/^error: /, '');
+  }
+}
+
+function describeExcessArguments(command: Command): string {
+  const { length } = command.registeredArguments;
+  const given = command.args.map(show).join(' ');
+  const allowed =
+    length === 0 ? 'no arguments' : length === 1 ? 'one argument' : `${length} arguments`;
+  return `${command.name()} takes ${allowed}, but got ${given}`;
+}
+
+/** Returns the text to print for an error: its message, or its stack if the error looks like a bug. */
+function messageOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  // An error from another thread has the original error as its cause.
+  const origin = error.cause instanceof Error ? error.cause : error;
+  const isBug = origin instanceof TypeError || origin instanceof RangeError;
+  return isBug ? (origin.stack ?? origin.message) : error.message;
 }

@@ -3,8 +3,7 @@
  * then return all the data or a clear error. The code that reads the file gets every block in the long run,
  * in memory. The public calls, which take longer, get a selection. BLOCKS=1000 gives them every block too.
  */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
@@ -20,6 +19,7 @@ import { STORE_NAME, type StoreFile } from '../../runtime/store/store-file.ts';
 import { StoreScanner } from '../../runtime/store/store-scanner.ts';
 import { readHeader } from '../../runtime/store/store-shape.ts';
 import { amount, inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { withCaseFilter } from '../../tango-objects/testing/support/case-filter.ts';
 import { backUpStore } from './backup-store.ts';
@@ -50,9 +50,8 @@ let folder = '';
 let directories = 0;
 
 damagedBlocks.before(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-damaged-'));
+  folder = temporaryDirectory();
 });
-damagedBlocks.after(() => rmSync(folder, { recursive: true }));
 
 function newDirectory(bytes?: Buffer): string {
   const directory = join(folder, `${directories++}`);

@@ -1,25 +1,20 @@
-/**
- * Deadlines are absolute times: in a closed store, in its export, and in a store imported from that export.
- */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { MAP_KINDS, openMap } from '../../tango-objects/testing/support/map-kinds.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';
 
 const deadlines = suite('deadlines in stores');
-const folder = mkdtempSync(join(tmpdir(), 'tangolog-deadlines-'));
+const folder = temporaryDirectory();
 const { now } = Date;
 
 deadlines.after(() => {
   Date.now = now;
-  rmSync(folder, { recursive: true });
 });
 
 inLongRun(deadlines)('entries expire while a store is closed or exported', async () => {

@@ -1,11 +1,10 @@
 /** An export and its import retain the version of a custom object. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { codeOf, OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
 import { importStore } from './import-store.ts';
 
@@ -28,7 +27,7 @@ const exported = suite('exported versions');
 
 exported('an import retains the version of a state and of later changes', async () => {
   const logs = new OpenedLogs({ actorThreads: 1 });
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-'));
+  const directory = temporaryDirectory();
   try {
     const source = await logs.open();
     await source.object(Note2, 'state');

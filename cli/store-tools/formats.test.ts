@@ -1,21 +1,14 @@
 /**
  * Stores written by earlier versions open with all their contents, and accept changes (formats/README.md).
  */
-import {
-  createReadStream,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { createReadStream, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FORMAT } from '../../runtime/store/store-shape.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { TangoRegister } from '../../tango-objects/register/tango-register.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { digestsIn, formatIn } from '../../tango-objects/testing/disk/refused-opens.ts';
@@ -58,7 +51,7 @@ formats('every format has a sample store', () => {
 
 for (let format = 1; format <= FORMAT; format++) {
   formats(`format ${format} opens with all its contents, and accepts changes`, async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-format-'));
+    const directory = temporaryDirectory();
     const store = readFileSync(join(FOLDER, `format-${format}.log.gz`));
     writeFileSync(join(directory, 'log'), gunzipSync(store));
     const file = join(FOLDER, `format-${format}.jsonl`);
@@ -92,7 +85,6 @@ for (let format = 1; format <= FORMAT; format++) {
     const copy = join(directory, 'copy');
     await importStore(copy, createReadStream(file));
     assert.is(await exported(copy), lines);
-    rmSync(directory, { recursive: true });
   });
 }
 

@@ -1,6 +1,5 @@
 /** An import accepts every export, and never drops or changes data silently. */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
@@ -8,12 +7,13 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CHANGE_BYTES_MAX } from '../../runtime/objects/values/value-limits.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import { codeOf } from '../../tango-objects/testing/support/opened-logs.ts';
 import { type ImportOptions, importStore } from './import-store.ts';
 
 const imports = suite('import-store');
-const folder = mkdtempSync(join(tmpdir(), 'tangolog-import-'));
+const folder = temporaryDirectory();
 const OWN_FIRST_LINE = {
   tangolog: 2,
   logBytes: 2 ** 20,
@@ -22,8 +22,6 @@ const OWN_FIRST_LINE = {
   replicas: 2,
   backpointers: 4,
 };
-
-imports.after(() => rmSync(folder, { recursive: true }));
 
 async function exportOf(tango: Tango): Promise<string[]> {
   const lines: string[] = [];

@@ -1,10 +1,10 @@
 /** Tests the store tools with and without a size limit, and with history that `open` does not read. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { exportStore } from './export-store.ts';
 import { type ImportOptions, importStore } from './import-store.ts';
@@ -12,11 +12,9 @@ import { describeStore, inspectStore } from './inspect-store.ts';
 import { verifyStore } from './verify-store.ts';
 
 const limits = suite('store tools and limits');
-const folder = mkdtempSync(join(tmpdir(), 'tangolog-limits-'));
+const folder = temporaryDirectory();
 const SIZES = { entryBytesMax: 4096, storageUnits: 2, replicas: 2, backpointers: 4 };
 const OLD_DEFAULT = 256 * 2 ** 20;
-
-limits.after(() => rmSync(folder, { recursive: true }));
 
 async function imported(first: object, options?: ImportOptions): Promise<string> {
   const directory = mkdtempSync(join(folder, 'store-'));

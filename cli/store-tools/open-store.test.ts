@@ -1,8 +1,7 @@
 /** Tests the store tools on stores that other processes have open. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -11,6 +10,7 @@ import * as assert from 'uvu/assert';
 import { type OpenOptions, open } from '../../index.ts';
 import { withReadOnlyStore } from '../../runtime/read-only-log.ts';
 import { amount, inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { backUpStore } from './backup-store.ts';
@@ -30,10 +30,8 @@ let folder: string;
 const openStore = suite('store tools on an open store');
 
 openStore.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-'));
+  folder = temporaryDirectory();
 });
-
-openStore.after.each(() => rmSync(folder, { recursive: true, force: true }));
 
 function startWriter(options: OpenOptions) {
   const child = spawn(process.execPath, [WRITER, JSON.stringify(options)], {

@@ -1,17 +1,16 @@
 /** Tests that the copies of a store are not readable by more users than the store. */
-import { chmodSync, chownSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, chownSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { backUpStore } from './backup-store.ts';
 import { exportTarget } from './export-target.ts';
 import { recoverStore } from './recover/recover-store.ts';
 
 const test = suite('private copies');
-const root = mkdtempSync(join(tmpdir(), 'tangolog-private-'));
-test.after(() => rmSync(root, { recursive: true }));
+const root = temporaryDirectory();
 const posixTest = process.platform === 'win32' ? test.skip : test;
 const isRoot = process.getuid?.() === 0;
 const OTHER_ID = 4242;

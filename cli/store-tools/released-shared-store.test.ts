@@ -2,8 +2,7 @@
  * A store that two processes of commit d4e95d9 shared opens with all its contents. Each process wrote one
  * half, named `before` or `after` the checkpoint, and was then killed (formats/README.md).
  */
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
@@ -11,6 +10,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import { codeOf } from '../../tango-objects/testing/support/opened-logs.ts';
@@ -120,7 +120,7 @@ for (const processes of [false, true]) {
   inLongRun(released)(
     `d4e95d9: tables, jobs and versions, with processes=${processes}`,
     async () => {
-      const directory = mkdtempSync(join(tmpdir(), 'tangolog-released-'));
+      const directory = temporaryDirectory();
       writeFileSync(
         join(directory, 'log'),
         gunzipSync(readFileSync(join(FOLDER, 'killed.log.gz'))),
@@ -143,7 +143,6 @@ for (const processes of [false, true]) {
         const read = async () => (await tango.object(EarlierVisits, 'visits')).total;
         assert.is(await codeOf(read), 'ERR_OLD_VERSION');
       }
-      rmSync(directory, { recursive: true });
     },
   );
 }

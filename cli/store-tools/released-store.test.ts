@@ -2,14 +2,14 @@
  * Stores written by commits 043dbf7 and 51ba2f9 open with all their contents. Their processes were killed
  * in the middle of changes, while holding locks, ephemeral nodes or jobs (formats/README.md).
  */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
@@ -112,7 +112,7 @@ async function checkNumbers(tango: Tango, recorded: Recorded): Promise<void> {
 
 for (const [name, recorded] of Object.entries(RECORDED)) {
   released(`${name}: objects and history are intact, and counters resume`, async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'tangolog-released-'));
+    const directory = temporaryDirectory();
     writeFileSync(join(directory, 'log'), unpacked(`043dbf7/${name}.log`));
     const lines = objectLines(unpacked(`043dbf7/${name}.jsonl`).toString());
     assert.ok(lines.length > 3900);
@@ -124,7 +124,6 @@ for (const [name, recorded] of Object.entries(RECORDED)) {
     await checkPast(tango, recorded);
     await checkNumbers(tango, recorded);
     await tango.close();
-    rmSync(directory, { recursive: true });
   });
 }
 
@@ -194,7 +193,7 @@ async function nextJobs(tango: Tango, name: string, count: number): Promise<stri
 }
 
 released('51ba2f9: deadlines, cleared ranges, jobs and permits', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-released-'));
+  const directory = temporaryDirectory();
   writeFileSync(join(directory, 'log'), unpacked('51ba2f9/killed.log'));
   const facts: Facts = JSON.parse(readFileSync(join(FOLDER, '51ba2f9/facts.json'), 'utf8'));
   // Open the original store first, then reopen it from the checkpoint that this version wrote.
@@ -210,7 +209,6 @@ released('51ba2f9: deadlines, cleared ranges, jobs and permits', async () => {
     assert.equal(await nextJobs(tango, 'jobs', 4), byPriority);
     assert.equal(await nextJobs(tango, 'running', 1), ['running 2']);
   }
-  rmSync(directory, { recursive: true });
 });
 
 released.run();

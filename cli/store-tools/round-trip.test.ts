@@ -1,14 +1,5 @@
 /** A store imported from an export has the same contents as the original, and produces the same export. */
-import {
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import fc from 'fast-check';
@@ -18,6 +9,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import { anyValue, checkRandom, inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { exportStore } from './export-store.ts';
@@ -31,10 +23,8 @@ let folder: string;
 let number = 0;
 
 roundTrip.before(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-'));
+  folder = temporaryDirectory();
 });
-
-roundTrip.after(() => rmSync(folder, { recursive: true, force: true }));
 
 function newDirectory(): string {
   return join(folder, `store-${number++}`);

@@ -5,14 +5,11 @@ import {
   copyFileSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -21,9 +18,10 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
-import { runCommands as tangolog } from '../commands.ts';
+import { tangolog } from '../tangolog.ts';
 import { describeStore, type StoreReport } from './inspect-store.ts';
 
 const CLI = fileURLToPath(
@@ -68,7 +66,7 @@ let store: string;
 const commands = suite('store commands');
 
 commands.before(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-'));
+  folder = temporaryDirectory();
   store = join(folder, 'store');
   await inStore(store, async (tango) => {
     const accounts = await tango.map('accounts');
@@ -76,8 +74,6 @@ commands.before(async () => {
     await tango.counter('a name');
   });
 });
-
-commands.after(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Returns the contents and metadata of all files, except for their access times. */
 function stateOf(directory: string): unknown {

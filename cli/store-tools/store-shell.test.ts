@@ -1,14 +1,13 @@
 /** Tests `tangolog shell` with piped input. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { extname, join } from 'node:path';
+import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { open } from '../../index.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { inspectStore } from './inspect-store.ts';
@@ -23,11 +22,9 @@ let directory: string;
 const shell = suite('store shell');
 
 shell.before.each(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-'));
+  directory = temporaryDirectory();
   await inStore(directory, async (tango) => (await tango.map('users')).set('ann', 1));
 });
-
-shell.after.each(() => rmSync(directory, { recursive: true, force: true }));
 
 function startShell() {
   const child = spawn(process.execPath, [CLI, 'shell', directory]);

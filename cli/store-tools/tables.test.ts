@@ -1,10 +1,8 @@
-/** The store tools read a store whose states are tables. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../../tango-objects/tango.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { viewsOf } from '../../tango-objects/testing/support/opened-logs.ts';
@@ -18,9 +16,7 @@ process.env.TANGOLOG_TEST_TABLE_BYTES = '64';
 const KEYS = Array.from({ length: 100 }, (_, i) => `key ${i}`);
 
 const tables = suite('tables in stores');
-const folder = mkdtempSync(join(tmpdir(), 'tangolog-tables-'));
-
-tables.after(() => rmSync(folder, { recursive: true }));
+const folder = temporaryDirectory();
 
 async function contentsOf(tango: Tango): Promise<unknown[]> {
   return [

@@ -1,7 +1,7 @@
 /** Tests splitting lines with common encodings and line endings, for any chunk size. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type TextLine, textLines } from './text-lines.ts';
+import { type TextLine, textLines } from './import-store.ts';
 
 const lines = suite('text-lines');
 

@@ -1,17 +1,14 @@
-/** Tests the tools on a log that `log.trimPrefix()` has trimmed without a checkpoint. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { checkExistingStore } from '../../bench/run/money/existing-store.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { exportStore } from './export-store.ts';
 import { inspectStore } from './inspect-store.ts';
 
 const test = suite('a trimmed log');
-const root = mkdtempSync(join(tmpdir(), 'tangolog-trimmed-'));
-test.after(() => rmSync(root, { recursive: true }));
+const root = temporaryDirectory();
 
 test('inspect and export accept a log that has only appended entries, and run rejects it', async () => {
   const directory = join(root, 'entries');

@@ -1,12 +1,11 @@
 /** Tests the types of keys and values on every way out of a store, and the hidden names in an import. */
 import { deepStrictEqual } from 'node:assert';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import type { TangoSnapshot } from '../../tango-objects/tango-snapshot.ts';
 import { codeOf, OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
@@ -16,9 +15,8 @@ process.env.TANGOLOG_TEST_TABLE_BYTES = '64';
 
 const test = suite('value types');
 const logs = new OpenedLogs({ compaction: false });
-const root = mkdtempSync(join(tmpdir(), 'tangolog-types-'));
+const root = temporaryDirectory();
 test.after.each(() => logs.close());
-test.after(() => rmSync(root, { recursive: true }));
 
 /** In the order of a sorted map. */
 const KEYS: unknown[] = [

@@ -9,8 +9,7 @@ import { Tango } from '../../runtime/tango.ts';
 import { openLight } from '../../runtime/testing/in-thread-log.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { screen, WIDTH } from './screen.ts';
-import { statsUrl, streamStats } from './stats-stream.ts';
-import { top } from './top-command.ts';
+import { statsUrl, streamStats, top } from './top-command.ts';
 
 const DEADLINE_MS = 10_000;
 const tops = suite('top');

@@ -1,12 +1,12 @@
 /** Runs programs in the real Bun, whose path is in TANGOLOG_BUN. Without it, the tests are skipped. */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 
 const { TANGOLOG_BUN } = process.env;
 const urlOf = (specifier: string): string => JSON.stringify(import.meta.resolve(specifier));
@@ -39,11 +39,9 @@ const bun = suite('Bun');
 let folder = '';
 
 bun.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-bun-'));
+  folder = temporaryDirectory();
   writeFileSync(join(folder, 'tasks.mjs'), TASKS);
 });
-
-bun.after.each(() => rmSync(folder, { recursive: true }));
 
 const test = TANGOLOG_BUN === undefined ? bun.skip : bun;
 

@@ -1,12 +1,11 @@
 /** Tests other runtimes and frameworks by emulating their differences in Node (docs/guides/frameworks.md). */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdirSync, rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 
 const BUN = `process.versions.bun = '1.4.5';
   Object.defineProperty(performance, 'now', { value: performance.now });
@@ -29,7 +28,7 @@ async function runIn(host: string, program: string): Promise<{ lines: string[]; 
     const small = { logBytes: 1 << 20, entryBytesMax: 4096 };
     const tell = (call) => Promise.resolve().then(call).catch((e) => console.log(e.code, e.message));
     ${program}`;
-  const cwd = mkdtempSync(join(tmpdir(), 'tangolog-host-'));
+  const cwd = temporaryDirectory();
   try {
     const args = ['--input-type=module', '-e', text];
     const { stdout } = await promisify(execFile)(process.execPath, args, { cwd, timeout: 60_000 });

@@ -8,7 +8,6 @@ import {
   existsSync,
   lstatSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -18,12 +17,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { findRoot, readSourceTree } from '../tidy/source-tree.ts';
 
 const root = findRoot(dirname(fileURLToPath(import.meta.url)));
@@ -46,10 +45,8 @@ const tracing = suite('tracing');
 let folder = '';
 
 tracing.before.each(() => {
-  folder = realpathSync(mkdtempSync(join(tmpdir(), 'tangolog-tracing-')));
+  folder = realpathSync(temporaryDirectory());
 });
-
-tracing.after.each(() => rmSync(folder, { recursive: true }));
 
 function link(target: string, path: string): void {
   mkdirSync(dirname(path), { recursive: true });

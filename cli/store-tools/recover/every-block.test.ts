@@ -1,10 +1,10 @@
 /** Damages every block of a small store in every way, and compares each recovered store with a model. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../../tango-objects/tango.ts';
 import { clipped } from './ranges.ts';
 import type { RecoveryReport } from './recovery-report.ts';
@@ -205,10 +205,8 @@ let folder: string;
 const blocks = suite('recovery of every block');
 
 blocks.before(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-'));
+  folder = temporaryDirectory();
 });
-
-blocks.after(() => rmSync(folder, { recursive: true, force: true }));
 
 for (const isTrimmed of [false, true]) {
   const history = isTrimmed ? 'trimmed history' : 'its whole history';

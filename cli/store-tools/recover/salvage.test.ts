@@ -1,6 +1,5 @@
 /** Tests the recovery from each kind of damage that needs its own rule. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
@@ -11,6 +10,7 @@ import { type BatchRecord, RecordKind } from '../../../runtime/objects/records/r
 import { updateOf } from '../../../runtime/objects/records/record-writer.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { attach, open, type Tango } from '../../../tango-objects/tango.ts';
 import { verifyStore } from '../verify-store.ts';
 import { findBatches } from './find-batches.ts';
@@ -96,10 +96,8 @@ function withoutHistory(file: Buffer, text: string): Buffer {
 const kinds = suite('salvage');
 
 kinds.before(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-'));
+  folder = temporaryDirectory();
 });
-
-kinds.after(() => rmSync(folder, { recursive: true, force: true }));
 
 kinds('locates every single flipped bit, and no pair of bits', () => {
   const bytes = Buffer.from('the records of a batch');

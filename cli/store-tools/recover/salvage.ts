@@ -7,6 +7,7 @@
  * checkpoint, because its objects could not be played from the old checkpoints and the entries.
  */
 import { randomInt } from 'node:crypto';
+import { crc32 } from 'node:zlib';
 import { CHECKPOINTS_ID, DIRECTORY_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { BATCH_HEADER_BYTES, BatchReader } from '../../../runtime/store/batch.ts';
 import { type OpenFile, writeFully } from '../../../runtime/store/file-system.ts';
@@ -16,9 +17,9 @@ import { SEGMENTS_MIN, segmentOffset } from '../../../runtime/store/segments.ts'
 import { encodeShape, ID_END, SHAPE_BYTES } from '../../../runtime/store/store-shape.ts';
 import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
-import { isolateDamagedStates } from './damaged-states.ts';
 import { findBatches, type LocatedBatch } from './find-batches.ts';
-import { findCheckpoints } from './found-checkpoints.ts';
+import { findFlippedBit } from './flipped-bit.ts';
+import { findCheckpoints, readState } from './found-checkpoints.ts';
 import { findShape } from './lost-header.ts';
 import { NewStore } from './new-store.ts';
 import { clipped, merged, type Range, single } from './ranges.ts';
@@ -223,4 +224,45 @@ function lostEndOf(
   const isLost =
     number < durable || isHidden || (mayHaveMoved && (cut.start < cut.end || isSegmentHidden));
   return isLost ? merged([{ start, end: segmentEnd }, cut]) : undefined;
+}
+
+// Verifies the batches whose only damage is a flipped bit in a checkpoint's state. Such a batch may also hold
+// changes, which are intact if the same bit explains both the batch's checksum and the state's digest.
+//
+// The state itself stays damaged. Both checks are CRC-32, so they can agree on the wrong bit of a state.
+
+/** @param chain The result of findBatches(). */
+function isolateDamagedStates(
+  file: TolerantFile,
+  shape: FileShape,
+  chain: readonly LocatedBatch[],
+): SurvivingLog {
+  const corrected = chain.map((batch) => (batch.isIntact ? batch : tryCorrect(file, batch)));
+  if (corrected.every((batch, i) => batch === chain[i]))
+    return new SurvivingLog(file, shape, chain);
+  const trial = new SurvivingLog(file, shape, corrected);
+  const sections = findCheckpoints(trial).flatMap((found) => [...found.sections.values()]);
+  const damagedParts = new Map<number, number>();
+  const verified = corrected.map((batch, i) => {
+    if (batch === chain[i] || batch.flipped === undefined) return batch;
+    const { at } = batch.flipped;
+    const { position = -1 } =
+      trial
+        .entriesOf(batch)
+        .find(
+          ({ payload: { byteOffset, length } }) => byteOffset <= at && at < byteOffset + length,
+        ) ?? {};
+    const section = sections.find(({ parts, digest }) => digest >= 0 && parts.includes(position));
+    if (section === undefined || readState(trial, section) === undefined) return chain[i];
+    damagedParts.set(position, batch.offset + BATCH_HEADER_BYTES + at);
+    return batch;
+  });
+  return new SurvivingLog(file, shape, verified, damagedParts);
+}
+
+function tryCorrect(file: TolerantFile, batch: LocatedBatch): LocatedBatch {
+  const records = new Uint8Array(batch.header.bytes - BATCH_HEADER_BYTES);
+  file.read(records, batch.offset + BATCH_HEADER_BYTES);
+  const flipped = findFlippedBit(records.length, crc32(records) | 0, batch.recordsChecksum);
+  return flipped === undefined ? batch : { ...batch, isIntact: true, flipped };
 }

@@ -9,7 +9,7 @@ export interface RatesConfig {
   /** The number of starts in each period. */
   readonly starts: Int32Array;
   /** Replaces the clock. `period[0]` is the current period, and handlers block while it is 0. */
-  readonly clock?: {
+  readonly clock: {
     readonly period: Int32Array;
     readonly firstMs: number;
     readonly stepMs: number;
@@ -17,12 +17,12 @@ export interface RatesConfig {
 }
 
 async function main({ handle, concurrency, starts, clock }: RatesConfig): Promise<void> {
-  const period = (): number => clock?.period[0] ?? 0;
-  if (clock !== undefined) Date.now = () => clock.firstMs + period() * clock.stepMs;
+  const period = (): number => clock.period[0];
+  Date.now = () => clock.firstMs + period() * clock.stepMs;
   const jobs = await (await attach(handle)).jobs('jobs');
   const handler = (): void => {
     increment(starts, period());
-    if (clock !== undefined) blockUntilNotified(clock.period.buffer as SharedArrayBuffer);
+    blockUntilNotified(clock.period.buffer as SharedArrayBuffer);
   };
   parentPort?.postMessage('ready');
   await jobs.work(handler, { concurrency });
