@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { open } from '../../../tango-objects/tango.ts';
 import { findRoot } from '../../../tools/tidy/source-tree.ts';
-import { runCommands } from '../../commands.ts';
+import { tangolog } from '../../tangolog.ts';
 import type { RecoveryReport } from './recovery-report.ts';
 import { type DamagedFile, flipped, garbled, zeroed } from './testing/damaged-stores.ts';
 
@@ -30,7 +30,7 @@ async function run(...args: readonly string[]) {
   stdout.write = (text) => (out += text) !== undefined;
   stderr.write = (text) => (err += text) !== undefined;
   try {
-    return { code: await runCommands(args), out, err: err.replace(/^progress: .*\n/gm, '') };
+    return { code: await tangolog(args), out, err: err.replace(/^progress: .*\n/gm, '') };
   } finally {
     [stdout.write, stderr.write] = [writeOut, writeErr];
   }
