@@ -15,9 +15,9 @@ import type { ThreadIndex, ThreadTable } from '../shared-memory/thread-table.ts'
 import { ThreadState } from '../shared-memory/thread-table-layout.ts';
 import type { Actor, ActorContext } from './actor.ts';
 import { SPILL_MESSAGES_MAX } from './config.ts';
+import { EventQueue } from './event-queue.ts';
 import { type ActorId, Message, MessageType } from './message.ts';
 import { decodeMessage, encodeMessage, messageWords } from './message-codec.ts';
-import { Timers } from './timers.ts';
 
 /** The maximum number of messages read from one mailbox before moving on to the next. */
 const BATCH_MESSAGES_MAX = 256;
@@ -69,7 +69,7 @@ export class ActorHost {
   readonly #actors: HostedActor[] = [];
   readonly #actorIndex = new Int16Array(ACTOR_IDS).fill(-1);
   readonly #message = new Message();
-  readonly #timers = new Timers();
+  readonly #timers = new EventQueue<{ readonly actor: ActorId; readonly timer: number }>();
   /** Messages between two actors of this thread, oldest first. */
   readonly #local: Int32Array[] = [];
   #peers: Peer[] = [];
@@ -97,7 +97,8 @@ export class ActorHost {
       now: () => performance.now(),
       random: () => Math.random(),
       send: (message) => this.send(id, message),
-      after: (delayMs, timer) => this.#timers.add(performance.now() + delayMs, id, timer),
+      after: (delayMs, timer) =>
+        this.#timers.push(performance.now() + delayMs, 0, { actor: id, timer }),
     };
     this.#actorIndex[id] = this.#actors.length;
     this.#actors.push(hosted);
@@ -155,7 +156,7 @@ export class ActorHost {
   /** Returns the time until the next timer is due, or 1 ms if messages are waiting for mailbox space. */
   msUntilTimer(): number {
     if (this.#spilled > 0) return 1;
-    return this.#timers.nextMs - performance.now();
+    return this.#timers.nextTime - performance.now();
   }
 
   /** Sends a message as `from`; see ActorContext.send. */
@@ -213,11 +214,11 @@ export class ActorHost {
   }
 
   #fireTimers(): boolean {
-    if (this.#timers.nextMs === Number.POSITIVE_INFINITY) return false;
+    if (this.#timers.nextTime === Number.POSITIVE_INFINITY) return false;
     const now = performance.now();
     let fired = false;
     for (;;) {
-      const due = this.#timers.take(now);
+      const due = this.#timers.nextTime <= now ? this.#timers.pop() : undefined;
       if (due === undefined) return fired;
       fired = true;
       this.#enterFlight();

@@ -36,7 +36,8 @@ interface Registration {
   readonly incarnation: number;
 }
 
-const WRONG_SECRET_MESSAGE = 'the handle does not belong to this log';
+const WRONG_SECRET_MESSAGE =
+  'the handle does not belong to this log; pass the `handle` of the open log';
 /** The delay before retrying a connection when the listener's backlog is full. */
 const BACKLOG_RETRY_MS = 10;
 /** The minimum interval between two system calls that check whether the owner has exited. */
@@ -129,7 +130,10 @@ export class Registrar {
     if (thread !== NO_THREAD) return { thread, incarnation: threads.incarnation(thread) };
     const attachMax = threads.count - this.#firstClient + 1;
     const text = `too many threads are attached: attachMax=${attachMax}, including the owner`;
-    return rejection('ERR_TOO_MANY_THREADS', text);
+    return rejection(
+      'ERR_TOO_MANY_THREADS',
+      `${text}; close unused attachments, or raise attachMax`,
+    );
   }
 
   /** Cleans up after a thread that has exited or detached, and so no longer writes to shared memory. */

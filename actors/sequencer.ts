@@ -8,8 +8,7 @@
  * decreases.
  */
 
-import { grantBatch } from '../shared-memory/grant-batch.ts';
-import type { SequencerMemory } from '../shared-memory/sequencer-memory.ts';
+import { grantBatch, type SequencerMemory } from '../shared-memory/sequencer-memory.ts';
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
 import { linkIntoStream } from '../shared-memory/stream-header.ts';
 import type { Actor, ActorContext } from './actor.ts';

@@ -13,20 +13,30 @@ import { threadEntry } from '../actors/start-thread.ts';
 import { MonitorConnection, monitorLocation } from '../actors/watch.ts';
 import { abortedError, checkKeys } from '../common/arguments.ts';
 import { throwIfOldBun } from '../common/other-runtimes.ts';
-import { TangoError } from '../common/tango-error.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
-import type { Backend, BackendClient, BackendThreadData } from './backends/backend.ts';
-import { connectBackend, openBackend } from './backends/choose-backend.ts';
+import type {
+  Backend,
+  BackendClient,
+  BackendHandle,
+  BackendThreadData,
+  ClientThread,
+} from './backends/backend.ts';
+import { connectToDisk, openDisk, openDiskToMigrate } from './backends/disk-backend.ts';
+import { connectToEtcd, openEtcd } from './backends/etcd-backend.ts';
+import { MemoryBackend, MemoryBackendClient } from './backends/memory-backend.ts';
+import { connectToSharedDisk, openSharedDisk } from './backends/shared-backend.ts';
+import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { LinkKind } from './log/client-options.ts';
 import { Deadline } from './log/deadline.ts';
 import type { LogClient } from './log/log-client.ts';
 import { MailboxLink, type MailboxLinkOptions } from './log/mailbox-link.ts';
 import { memoryError } from './log/memory-error.ts';
+import { closedError } from './log/open-state.ts';
 import type { Procedure } from './log/procedure.ts';
 import type { LogThreadData } from './log-worker.ts';
 import { verifyState } from './objects/checkpoints/state-start.ts';
-import { checkLink, type OpenOptions } from './options/open-options.ts';
+import { checkLink, directoryOf, type OpenOptions, processesOf } from './options/open-options.ts';
 import { repair } from './recovery/repair.ts';
 import { buildSequencer } from './recovery/sequencer-build.ts';
 import { type StalledMessage, Supervision } from './recovery/supervision.ts';
@@ -247,7 +257,55 @@ export async function attachAs<T extends Tango>(
   }
   if (hasOwnerClosed) {
     await tango.close();
-    throw new TangoError('ERR_CLOSED', 'the log is closed');
+    throw closedError();
   }
   return tango;
+}
+
+/** Opens the log in `source`, migrates it, and resolves to the options that open it in etcd. */
+type MigrateStore = (source: Backend, etcd: EtcdOptions) => Promise<OpenOptions>;
+
+/**
+ * Returns the backend that the options ask for. The caller must close it.
+ *
+ * @param migrateStore Called first if the options name both etcd and a store that has not been migrated yet.
+ */
+async function openBackend(options: OpenOptions, migrateStore: MigrateStore): Promise<Backend> {
+  const directory = directoryOf(options);
+  const { etcd, ...withoutEtcd } = options;
+  if (etcd === undefined) {
+    if (directory === undefined) return new MemoryBackend(options);
+    return processesOf(options) ? openSharedDisk(directory, options) : openDisk(directory, options);
+  }
+  if (directory !== undefined) {
+    // Called only to validate the option.
+    processesOf(options);
+    const { needsMigration } = await import('./cluster/migrate.ts');
+    const isNeeded = (): boolean => needsMigration(directory, etcd);
+    const source = isNeeded() && (await openDiskToMigrate(directory, withoutEtcd, isNeeded));
+    if (source) return openEtcd(await migrateStore(source, etcd));
+  }
+  return openEtcd({
+    ...options,
+    directory: undefined,
+    durability: undefined,
+    processes: undefined,
+  });
+}
+
+/** Creates the client of an attached thread. */
+export async function connectBackend(
+  handle: BackendHandle,
+  thread: ClientThread,
+): Promise<BackendClient> {
+  switch (handle.backend) {
+    case 'memory':
+      return new MemoryBackendClient(thread.memory);
+    case 'disk':
+      return connectToDisk(thread, handle);
+    case 'shared':
+      return connectToSharedDisk(thread.memory, handle);
+    case 'etcd':
+      return connectToEtcd(thread.memory);
+  }
 }

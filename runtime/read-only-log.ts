@@ -10,7 +10,7 @@ import { isTrimmedError } from './objects/records/entry-loader.ts';
 import { openWith } from './open.ts';
 import type { OpenFile } from './store/file-system.ts';
 import { ReadOnlyStore } from './store/read-only-store.ts';
-import { RECOVER_REMEDY } from './store/store-damage.ts';
+import { RECOVER_REMEDY } from './store/store-shape.ts';
 import { Tango } from './tango.ts';
 
 export interface ReadOnlyOptions {
@@ -50,7 +50,7 @@ export async function withReadOnlyStore<T>(
       // Apparent damage may be the work of a process that has opened the store meanwhile.
       if (!(error instanceof TangoError) || !(await inPlace.mayHaveChanged())) throw error;
       if (!mayRepeat()) {
-        const text = 'the store was opened for writing while it was read: try again';
+        const text = 'the store was opened for writing while it was read; try again';
         throw new TangoError('ERR_LOCKED', `${text}: directory=${inPlace.directory}`);
       }
     }

@@ -10,7 +10,6 @@ import type { Dashboard, DashboardOptions, ObjectPages } from './dashboard/dashb
 import { addClient, removeClient, type WaitingClient } from './log/endless-waits.ts';
 import type { FeedIterable } from './log/feed.ts';
 import { OpenState } from './log/open-state.ts';
-import { pollOwnerWhileBlocked } from './log/owner-polling.ts';
 import type { Procedure } from './log/procedure.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';
 import type { ObjectType } from './objects/base/object-type.ts';
@@ -99,8 +98,15 @@ export class Tango implements AsyncDisposable {
     };
     addClient(this.#waitingClient);
     const { isOwnerGone } = parts;
-    if (isOwnerGone)
-      pollOwnerWhileBlocked(link, this.#openState, isOwnerGone, () => this.ownerClosed());
+    if (isOwnerGone === undefined) return;
+    // An attached thread must detect that the owner has exited even while its own event loop is blocked.
+    link.pollOwner = () => {
+      if (isOwnerGone()) this.ownerClosed();
+    };
+    // A thread cannot leave in the middle of an append, so this only rejects its later calls.
+    link.client.onTimedAppend = () => {
+      if (isOwnerGone()) this.#openState.ownerEnded();
+    };
   }
 
   /** @internal Does nothing. It remains only because released type declarations include it. */

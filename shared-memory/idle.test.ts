@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Idle, type PollTask } from './idle.ts';
+import { Idle, type PollTask, SpinPolicy } from './idle.ts';
 import { within } from './testing/within.ts';
 import { allocateThreadTable, ThreadTable } from './thread-table.ts';
 import { DOORBELL_OFFSET, THREAD_TABLE_HEADER_BYTES } from './thread-table-layout.ts';
@@ -331,6 +331,26 @@ idle('still wakes run() after drive() has polled in between', async () => {
   assert.is(rings(), before + 1, 'it is known to sleep');
   await atSleep(duty, 2);
   await stop(bench);
+});
+
+/** Runs `count` waits, and returns how many of them spun. Work arrives during the spin if `isPrompt`. */
+function countSpins(policy: SpinPolicy, count: number, isPrompt: boolean): number {
+  let spins = 0;
+  for (let i = 0; i < count; i++) {
+    if (policy.shouldSpin()) spins++;
+    while (!isPrompt && policy.shouldSpin());
+    policy.endWait();
+  }
+  return spins;
+}
+
+idle('stops spinning while spins find no work, and resumes when a probe does', () => {
+  let nowMs = 0;
+  const policy = new SpinPolicy(() => nowMs++);
+  assert.is(countSpins(policy, 100, true), 100);
+  assert.ok(countSpins(policy, 1000, false) < 15);
+  countSpins(policy, 300, true);
+  assert.is(countSpins(policy, 100, true), 100);
 });
 
 idle.run();

@@ -40,7 +40,7 @@ const DELAY_MIN_MS = 0.01;
 const STALL_MIN_MS = 1;
 const STALL_MAX_MS = 10_000;
 const DETECTION_MS = 1;
-/** In PCT (priorities.ts), two changes suffice for a bug that depends on the order of three event pairs. */
+/** In PCT (kernel.ts), two changes suffice for a bug that depends on the order of three event pairs. */
 const PRIORITY_CHANGES = 2;
 
 /** No faults: constant delay, FIFO delivery, and no losses, stalls or kills. */

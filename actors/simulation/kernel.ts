@@ -4,11 +4,11 @@
  */
 import { assert } from '../../shared-memory/assert.ts';
 import type { Actor } from '../actor.ts';
+import { EventQueue } from '../event-queue.ts';
 import { type ActorId, Message } from '../message.ts';
 import { decodeMessage } from '../message-codec.ts';
 import { EventKind, SimulationEvent } from './event.ts';
-import { EventQueue } from './event-queue.ts';
-import { drawFaults, drawKillEffect, type Faults, NO_FAULTS } from './faults.ts';
+import { drawFaults, drawKillEffect, drawStall, type Faults, NO_FAULTS } from './faults.ts';
 import { Network } from './network.ts';
 import {
   Counts,
@@ -17,10 +17,8 @@ import {
   STEPS_MAX,
   TRACE_LINES,
 } from './options.ts';
-import { Priorities } from './priorities.ts';
 import { Random } from './random.ts';
 import { type ActorEnvironment, KillSignal, SimulatedActor } from './simulated-actor.ts';
-import { Stalls } from './stalls.ts';
 import { Trace, TraceEvent } from './trace.ts';
 
 /** The tie-breaker of deferred events. They run after other events of the same time, in their own order. */
@@ -318,5 +316,127 @@ export class Kernel implements ActorEnvironment {
       this.onKilled(id);
     };
     this.push(this.faults.detectionMs, SimulationEvent.callback(notify));
+  }
+}
+
+/** Priority changes happen within this many steps, which is roughly the length of a run. */
+const STEPS_OF_RUN = 600;
+const LAG_MIN_MS = 0.01;
+/** Bounds for how long an actor pauses when it drops to the lowest priority. */
+const DEMOTION_MIN_MS = 1;
+const DEMOTION_MAX_MS = 300;
+
+/**
+ * Priority-based scheduling, after PCT (probabilistic concurrency testing, Burckhardt et al.). Events of a
+ * low-priority actor are delayed, so that actors of higher priority run first. At a few steps chosen in
+ * advance, the actor that is about to run drops to the lowest priority, which lets the others run for a long
+ * time between two of its steps.
+ *
+ * A priority is modelled as a bounded lag in virtual time, so no actor starves.
+ */
+class Priorities {
+  readonly #counts: Counts;
+  readonly #random: Random;
+  #lagMs: number;
+  /** The step numbers at which a priority changes, in descending order. */
+  readonly #changes: number[];
+
+  constructor(counts: Counts, random: Random, { lagMs, priorityChanges }: Faults) {
+    this.#counts = counts;
+    this.#random = random;
+    this.#lagMs = lagMs;
+    const changes = lagMs > 0 ? priorityChanges : 0;
+    this.#changes = Array.from({ length: changes }, () => 1 + random.below(STEPS_OF_RUN));
+    this.#changes.sort((a, b) => b - a);
+  }
+
+  /** Draws the lag of a new actor. Half of the actors have none. */
+  initialLag(): number {
+    const lagMs = this.#lagMs;
+    if (lagMs === 0 || this.#random.chance(0.5)) return 0;
+    return this.#random.logarithmic(LAG_MIN_MS, Math.max(LAG_MIN_MS, lagMs));
+  }
+
+  /** Returns whether the actor's current event is deferred. If so, it runs at `instance.deferredTo`. */
+  defers(instance: SimulatedActor, now: number): boolean {
+    if (this.#counts.steps >= (this.#changes.at(-1) ?? Number.POSITIVE_INFINITY)) {
+      this.#changes.pop();
+      this.#counts.priorityChanges += 1;
+      instance.lagMs = this.#lagMs;
+      const fallMs = this.#random.logarithmic(DEMOTION_MIN_MS, DEMOTION_MAX_MS);
+      instance.deferredTo = Math.max(instance.deferredTo, now + fallMs);
+    }
+    if (instance.lagMs === 0 && instance.deferredTo < now) return false;
+    this.#counts.deferred += 1;
+    instance.deferredTo = Math.max(instance.deferredTo, now + instance.lagMs);
+    return true;
+  }
+
+  /** Cancels the remaining priority changes, and gives new actors no lag. */
+  stop(): void {
+    this.#lagMs = 0;
+    this.#changes.length = 0;
+  }
+}
+
+/** The tie-breaker of queued events. They run before other events of the same time, in their own order. */
+const FIRST_TIE = 0;
+
+/**
+ * Simulates a thread that is descheduled or collecting garbage. A stalled actor runs no steps. Its events
+ * are queued, and run in order when the stall ends.
+ */
+class Stalls {
+  readonly #queue: EventQueue<SimulationEvent>;
+  readonly #trace: Trace;
+  readonly #counts: Counts;
+  readonly #random: Random;
+  /** The events that became due during each actor's stall, in order. */
+  readonly #backlogs = new Map<SimulatedActor, SimulationEvent[]>();
+
+  constructor(queue: EventQueue<SimulationEvent>, trace: Trace, counts: Counts, random: Random) {
+    this.#queue = queue;
+    this.#trace = trace;
+    this.#counts = counts;
+    this.#random = random;
+  }
+
+  /**
+   * Queues the event and returns true if its actor is stalled. An actor that is not stalled may start a stall
+   * here, with the probability `faults.stallRate`.
+   */
+  queueIfStalled(
+    instance: SimulatedActor,
+    event: SimulationEvent,
+    now: number,
+    faults: Faults,
+  ): boolean {
+    if (instance.stalledUntil <= now) {
+      if (!this.#random.chance(faults.stallRate)) return false;
+      this.begin(instance, drawStall(faults, this.#random), now);
+    }
+    const backlog = this.#backlogs.get(instance);
+    if (backlog === undefined) this.#backlogs.set(instance, [event]);
+    else backlog.push(event);
+    return true;
+  }
+
+  /** Stalls the actor until `durationMs` from now. It does not shorten a stall in progress. */
+  begin(instance: SimulatedActor, durationMs: number, now: number): void {
+    instance.stalledUntil = Math.max(instance.stalledUntil, now + durationMs);
+    this.#counts.stalls += 1;
+    this.#trace.actor(now, TraceEvent.STALLED, instance.self, durationMs);
+    if (instance.stalledUntil === Number.POSITIVE_INFINITY) return;
+    this.#queue.push(instance.stalledUntil, FIRST_TIE, SimulationEvent.wake(instance));
+  }
+
+  /** Ends a stall, on time or early, and makes the queued events due now. */
+  end(instance: SimulatedActor, now: number): void {
+    instance.stalledUntil = now;
+    const backlog = this.#backlogs.get(instance);
+    if (backlog === undefined) return;
+    this.#trace.actor(now, TraceEvent.WOKEN, instance.self, backlog.length);
+    for (const event of backlog) this.#queue.push(now, FIRST_TIE, event);
+    this.#backlogs.delete(instance);
   }
 }

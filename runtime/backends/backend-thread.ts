@@ -20,13 +20,13 @@ export async function loadBackendActor(
 ): Promise<(memory: LogMemory, flight: Flight) => HostedActors> {
   switch (backend.kind) {
     case 'disk': {
-      const { journalOn } = await import('../journal/journaling.ts');
+      const { journalOn } = await import('../journal/journal.ts');
       const { directory, file } = backend.store;
       return (memory, flight) =>
         journalOn({ thread, times, directory, store: file }, memory, flight);
     }
     case 'shared': {
-      const { loadMaintainer } = await import('../processes/maintainer-thread.ts');
+      const { loadMaintainer } = await import('../processes/file-maintainer.ts');
       return loadMaintainer(backend.store, { thread, times });
     }
     case 'etcd': {

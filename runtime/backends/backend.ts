@@ -10,7 +10,7 @@
  *   BackendClient   every thread that uses the log, including the owner
  *   backend thread  an actor thread that does the backend's I/O, if it has any (backend-thread.ts)
  *
- * Within runtime/, only choose-backend.ts and backend-thread.ts select an implementation. Other code calls
+ * Within runtime/, only open.ts and backend-thread.ts select an implementation. Other code calls
  * these interfaces, or reads a flag of `LogMemory.capabilities`.
  */
 

@@ -12,11 +12,6 @@ import { assert } from '../../shared-memory/assert.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
-import {
-  flushBeforeDetach,
-  rejectAppendsAndCheckFlushed,
-  waitForWriteLock,
-} from '../log/closing.ts';
 import { checkCanBecomeDurable, untilDurable } from '../log/durable-results.ts';
 import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -35,8 +30,14 @@ import type {
   ClientThread,
   SharedBackend,
 } from './backend.ts';
+import {
+  flushBeforeDetach,
+  prepareNextOpen,
+  rejectAppendsAndCheckFlushed,
+  repairBeforeClosing,
+  waitForWriteLock,
+} from './closing.ts';
 import { MemoryBackend, MemoryBackendClient } from './memory-backend.ts';
-import { prepareNextOpen, repairBeforeClosing } from './next-open.ts';
 import { ReadOnlyBackend } from './read-only-backend.ts';
 
 /** Locks the directory, and returns the backend for the store in it. Creates the directory if necessary. */

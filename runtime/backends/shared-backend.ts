@@ -22,9 +22,9 @@ import type { Recovered } from '../store/disk-store.ts';
 import { isFull } from '../store/file-system.ts';
 import type { ProcessStats } from '../store/process-files.ts';
 import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
+import { prepareNextOpen } from './closing.ts';
 import { closeOnError, DiskBackendClient } from './disk-backend.ts';
 import { MemoryBackend } from './memory-backend.ts';
-import { prepareNextOpen } from './next-open.ts';
 
 /** Returns the backend for the store in the directory. Creates the directory if necessary. */
 export async function openSharedDisk(directory: string, given: OpenOptions): Promise<Backend> {

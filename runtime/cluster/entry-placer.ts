@@ -145,5 +145,6 @@ export class EntryPlacer {
 }
 
 function fullError(position: Position): TangoError {
-  return new TangoError('ERR_LOG_FULL', `the log is full: position=${position}`, { position });
+  const text = `the log is full: position=${position}; delete data, or trim the log`;
+  return new TangoError('ERR_LOG_FULL', text, { position });
 }

@@ -7,30 +7,35 @@
  * migration fails. If it succeeds, the lock is never released.
  *
  * A log on disk also gets a marker file (StoreMove), which records that the copy may have become the log.
- * The caller holds the directory's lock, so no other process has the store open (journal/migration-lock.ts).
+ * The caller holds the directory's lock, so no other process has the store open (store/migration-lock.ts).
  */
 import { randomUUID } from 'node:crypto';
+import { footprintMax, type LogMemory, limitOf, unitSizesFor } from '../../actors/log-memory.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
+import { invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { processOf } from '../../shared-memory/process-table.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { copyEntry, type Position } from '../log/log-entry.ts';
+import { closedError } from '../log/open-state.ts';
 import { PositionReader } from '../log/position-reader.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
 import { countTrimmed } from '../log/trimmed-count.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import type { LogToCopy } from '../store/backup.ts';
+import { sharedDiskFile } from '../store/disk-folder.ts';
 import { StoreMove } from '../store/moved-store.ts';
 import { hasStore } from '../store/store-directory.ts';
+import { STORE_NAME } from '../store/store-file.ts';
+import { readHeader } from '../store/store-shape.ts';
 import { type ClusterEntry, clusterEntryBytes, encodeEntries } from './entry-batch.ts';
 import { splitIfTooLarge } from './etcd/catch-up.ts';
 import type { CopiedLog } from './etcd/copied-log.ts';
 import { copyLog } from './etcd/etcd-log.ts';
 import { checkEtcdOptions, type EtcdOptions } from './etcd/etcd-options.ts';
 import { checkClustered } from './join-log.ts';
-import { checkFitsCluster, limitAfterMigration } from './migration-limits.ts';
 
 /** The limits of one batch of the copy. A larger entry forms a batch of its own. */
 const BATCH_BYTES = 1024 * 1024;
@@ -140,7 +145,7 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMo
       const shape = { logBytes, entryBytesMax, backpointers, chains, processesBefore };
       // A log that is closing releases its directory without waiting for etcd, so it must not start this
       // step.
-      if (threads.closed()) throw new TangoError('ERR_CLOSED', 'the log is closed');
+      if (threads.closed()) throw closedError();
       marker?.begin();
       await copy.complete(shape, first, () => log.run(pause(RETRY_MS)));
     } catch (error) {
@@ -169,7 +174,7 @@ function overtakenError(): TangoError {
   const text = 'the migration was cancelled because the log was trimmed while it was copied';
   return new TangoError(
     'ERR_TRIMMED',
-    `${text}: do not call log.trim() or log.trimPrefix() during it`,
+    `${text}; do not call log.trim() or log.trimPrefix() during it`,
   );
 }
 
@@ -220,4 +225,45 @@ function* entryAt(client: LogClient, position: Position): Procedure<ClusterEntry
       return { kind, writer: writer.thread, sequence: writer.sequence, streams, payload };
     }
   }
+}
+
+/**
+ * The share of positions that a migrated log may use. The rest is reserved for the checkpoint that allows a
+ * trim.
+ */
+const POSITIONS_SHARE = 15 / 16;
+
+/**
+ * Returns the limit that the log gets in etcd: the `logBytes` option, or Infinity for a store that records
+ * no limit. Throws ERR_INVALID_ARGUMENT if the store records a limit above `logBytes`, because the migrated
+ * log could not be opened with that option.
+ */
+function limitAfterMigration({ sizes, sharedFile }: LogMemory): number {
+  if (!sizes.hasWindow) return sizes.logBytes;
+  const file = sharedDiskFile(() => sharedFile.descriptor());
+  const storedLimit = limitOf(readHeader(file, STORE_NAME).shape);
+  if (Number.isFinite(storedLimit) && sizes.logBytes < storedLimit) {
+    const range = `at least the store's limit, ${storedLimit}, for a migration to etcd`;
+    throw invalid('logBytes', sizes.logBytes, range);
+  }
+  return Math.max(storedLimit, sizes.logBytes);
+}
+
+/** Throws ERR_LOG_FULL unless the entries from `first` on fit into the memory of a process in a cluster. */
+function checkFitsCluster(client: LogClient, first: Position): void {
+  const { memory, space } = client;
+  const sizes = { ...memory.sizes, hasWindow: false, isClustered: true };
+  const { chunkBytes, chunkCount, slotCount } = unitSizesFor(sizes);
+  // An entry does not span chunks, so the end of each chunk may stay unused.
+  const usableBytes = Math.max(chunkBytes / 2, chunkBytes - footprintMax(sizes));
+  const bytesMax = chunkCount * usableBytes * space.chains;
+  const positionsMax = slotCount * POSITIONS_SHARE * space.chains;
+  const [bytes, positions] = [space.used(first), client.tail() - first];
+  if (bytes <= bytesMax && positions <= positionsMax) return;
+  const excess =
+    bytes > bytesMax
+      ? `bytes=${bytes}, max=${bytesMax}`
+      : `positions=${positions}, max=${positionsMax}`;
+  const text = 'the log is too large to move to etcd, where each process holds all of it in memory';
+  throw new TangoError('ERR_LOG_FULL', `${text}: ${excess}; remove data or trim the history first`);
 }

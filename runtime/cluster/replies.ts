@@ -4,8 +4,7 @@ import { Message, type RequestHead } from '../../actors/message.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { joinWords } from '../../shared-memory/words.ts';
 import type { Position } from '../log/log-entry.ts';
-import { encodeError } from './error-encoding.ts';
-import { GATEWAY_FAILED } from './gateway-calls.ts';
+import { encodeError, GATEWAY_FAILED } from './gateway-calls.ts';
 
 /** The fields of a request that the gateway retains until it replies. */
 export interface PendingRequest extends RequestHead {

@@ -121,7 +121,9 @@ export async function openDashboard(
   server.listen({ host: ADDRESS, port, exclusive: true });
   await once(server, 'listening').catch((cause: Error) => {
     const text = `the port is in use or not permitted: port=${port}`;
-    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: ${cause.message}`, { cause });
+    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: ${cause.message}; choose another port`, {
+      cause,
+    });
   });
   server.unref();
   let closing: Promise<void> | undefined;

@@ -9,17 +9,26 @@
  * A shared store has no journal. See runtime/processes/file-maintainer.ts.
  */
 
+import { join } from 'node:path';
 import type { Actor, ActorContext } from '../../actors/actor.ts';
+import { clientActor } from '../../actors/actor-ids.ts';
+import type { HostedActors } from '../../actors/actor-thread.ts';
+import type { LogMemory } from '../../actors/log-memory.ts';
 import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
+import { assert } from '../../shared-memory/assert.ts';
+import type { Flight } from '../../shared-memory/flight.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
+import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { fillPosition } from '../log/chain.ts';
+import type { ClientTimes } from '../log/client-options.ts';
 import { Deferred } from '../log/deferred.ts';
 import type { LogClient } from '../log/log-client.ts';
+import { clientOn } from '../log/thread-client.ts';
 import { beginAppends, checkOverwrites } from '../store/begin-appends.ts';
-import type { FileCheck } from '../store/disk-folder.ts';
+import { DiskFolder, type FileCheck, type FileIdentity, fileCheck } from '../store/disk-folder.ts';
 import { type Folder, isFailedSync, isFull } from '../store/file-system.ts';
 import { LogBatches } from '../store/log-batches.ts';
 import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
@@ -410,4 +419,25 @@ export class Journal implements Actor {
 /** Returns the code with which all later changes are rejected. */
 function failureOf(error: unknown): number {
   return error instanceof StoreReplaced ? STORE_REPLACED : DISK_FAILED;
+}
+
+interface JournalThread {
+  readonly thread: ThreadIndex;
+  readonly times: ClientTimes;
+  readonly directory?: string | undefined;
+  readonly store?: FileIdentity | undefined;
+}
+
+/** Creates the journal on the backend thread. */
+export function journalOn(
+  { thread, times, directory, store }: JournalThread,
+  memory: LogMemory,
+  flight: Flight,
+): HostedActors {
+  assert(directory !== undefined && store !== undefined, 'an on-disk log must have a store');
+  const client = clientOn({ memory, flight, thread, times });
+  const path = join(directory, STORE_NAME);
+  const actor = new Journal(client, new DiskFolder(directory), fileCheck(path, store));
+  const finish = (): void => actor.finish();
+  return { specs: [{ id: clientActor(thread), actor }], adopt: () => undefined, finish };
 }

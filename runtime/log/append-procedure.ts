@@ -29,6 +29,7 @@ import {
   noSequencerError,
   RepairBackoff,
   timeoutError,
+  tooManyStreamsError,
   waitBeforeRetry,
   waitForNewProjection,
   waitForSequencer,
@@ -167,10 +168,7 @@ function* handleTokenRejection(
     case STORE_REPLACED:
       throw diskError(outcome, 'nothing was changed');
     case TOO_MANY_STREAMS:
-      throw new TangoError(
-        'ERR_TOO_MANY_STREAMS',
-        'the log has reached the maximum number of streams',
-      );
+      throw tooManyStreamsError();
     case NO_ANSWER:
       if (deadline.passed) throw timeoutError('the sequencer', 'nothing was appended');
   }
@@ -197,7 +195,7 @@ function stagingError(append: AppendOperation): TangoError {
         'ERR_ACTOR_EXITED',
         'the entry was not appended, because the storage units that held it have been removed',
       )
-    : new TangoError('ERR_LOG_FULL', 'the log has no space for the entry');
+    : new TangoError('ERR_LOG_FULL', 'the log has no space for the entry; trim the log');
 }
 
 /**
@@ -367,6 +365,9 @@ function* fillOwnPosition(client: LogAccess, append: AppendOperation): Procedure
 
 function unknownOutcomeError(append: AppendOperation, why: string): TangoError {
   const { position, epoch } = append.header;
-  const text = `the entry may or may not be in the log: position=${position}, ${why}`;
-  return new TangoError('ERR_TIMEOUT', text, { position, epoch });
+  const text = `the entry may or may not be in the log, because ${why}: position=${position}`;
+  return new TangoError('ERR_TIMEOUT', `${text}; read that position before you retry`, {
+    position,
+    epoch,
+  });
 }

@@ -53,9 +53,7 @@ export class RepairBackoff {
   *pause(): Procedure<void> {
     const { memory } = this.#client;
     // Detect that the owner has closed the log. A blocked thread gets no event for that.
-    if (memory.threads.closed() && !hasActorThreads(memory)) {
-      throw new TangoError('ERR_ACTOR_EXITED', 'the log was closed before the operation completed');
-    }
+    if (memory.threads.closed() && !hasActorThreads(memory)) throw interruptedError();
     if (this.#client.context.now() >= this.#endMs) {
       // Postpone the next repair FIRST, so that other threads get another chance during and after this
       // repair.
@@ -89,7 +87,7 @@ export function* waitForNewProjection(
   const backoff = new RepairBackoff(client);
   while (client.map.epoch <= epoch && !client.refreshProjection() && !canStop()) {
     if (deadline.passed) {
-      const text = `the log is sealed and was not reconfigured in time: epoch=${epoch}`;
+      const text = `the log is sealed and was not reconfigured in time: epoch=${epoch}; try again later`;
       const details = position === undefined ? { epoch } : { epoch, position };
       throw new TangoError('ERR_SEALED', text, details);
     }
@@ -151,5 +149,17 @@ export function timeoutError(what: string, state: string, position?: number): Ta
 
 export function noSequencerError(): TangoError {
   const text = 'streams require a sequencer, and this log has none';
-  return new TangoError('ERR_UNSUPPORTED', text);
+  return new TangoError(
+    'ERR_UNSUPPORTED',
+    `${text}; call log.reconfigure({ sequencer: 'replace' })`,
+  );
+}
+
+export function interruptedError(): TangoError {
+  return new TangoError('ERR_ACTOR_EXITED', 'the log was closed before the operation completed');
+}
+
+export function tooManyStreamsError(): TangoError {
+  const text = 'the log has reached the maximum number of streams; use fewer streams or objects';
+  return new TangoError('ERR_TOO_MANY_STREAMS', text);
 }

@@ -17,7 +17,7 @@ export function isDiskFullError(error: unknown): boolean {
 export function journalDownError(state: string): TangoError {
   const text =
     "the journal's thread has exited, and cannot be restarted while this thread is blocked";
-  return new TangoError('ERR_ACTOR_EXITED', `${text}: ${state}`);
+  return new TangoError('ERR_ACTOR_EXITED', `${text}: ${state}; use the async call instead`);
 }
 
 /**
@@ -36,16 +36,16 @@ export function unflushedChangesError(reason: number): TangoError {
 export function diskError(reason: number, state: string): TangoError {
   if (reason === JOURNAL_ENDED) {
     const text = 'the log was closed before the operation completed';
-    return new TangoError('ERR_ACTOR_EXITED', `${text}, ${state}`);
+    return new TangoError('ERR_ACTOR_EXITED', `${text}, and ${state}`);
   }
   if (reason === DISK_FULL) {
-    const text = `the disk is full, ${state}; free some space, and writes will succeed again`;
+    const text = `the disk is full, so ${state}; free some space, and writes will succeed again`;
     return new TangoError('ERR_DISK_FULL', text);
   }
   const rescue = 'reads still work; to save the data, call backup()';
   const text =
     reason === STORE_REPLACED
-      ? `the store was deleted or replaced while it was open, ${state}; ${rescue} before you close the log`
-      : `the disk has failed, ${state}; ${rescue} to another disk, then close the log and check the disk`;
+      ? `the store was deleted or replaced while it was open, so ${state}; ${rescue} before you close the log`
+      : `the disk has failed, so ${state}; ${rescue} to another disk, then close the log and check the disk`;
   return new TangoError('ERR_DISK_FAILED', text);
 }

@@ -3,9 +3,8 @@ import * as assert from 'uvu/assert';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { allocateViewTable, ViewTable } from '../../shared-memory/view-table.ts';
-import { Arrivals } from './arrivals.ts';
 import { Feed } from './feed.ts';
-import type { LogClient } from './log-client.ts';
+import { Arrivals, type LogClient } from './log-client.ts';
 
 const feeds = suite('feeds');
 const DEADLINE_MS = 10_000;

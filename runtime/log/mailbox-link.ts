@@ -8,7 +8,6 @@ import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import { hostLookupOf } from '../../actors/placement.ts';
 import { Counter } from '../../actors/thread-counters.ts';
-import { TangoError } from '../../common/tango-error.ts';
 import { Idle, type PollTask } from '../../shared-memory/idle.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import {
@@ -29,6 +28,7 @@ import type { Durability } from './durability.ts';
 import { DurableResults, type DurableResultsHost, type InlineSync } from './durable-results.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { isJournalMissing, membershipOf } from './membership.ts';
+import { closedError } from './open-state.ts';
 import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';
 import { inNextSlice, isSliceOver } from './tick-slices.ts';
@@ -245,7 +245,7 @@ export class MailboxLink {
     } finally {
       this.client.isBlocked = wasBlocked;
     }
-    if (this.#left && !done()) throw new TangoError('ERR_CLOSED', 'the log is closed');
+    if (this.#left && !done()) throw closedError();
     this.startIdleTimer();
   }
 

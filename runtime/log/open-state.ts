@@ -121,3 +121,7 @@ export function whenReported(error: TangoError, callback: () => void): void {
 export function isClosing(error: unknown): boolean {
   return error instanceof TangoError && error.code === 'ERR_CLOSED' && error.message === CLOSED;
 }
+
+export function closedError(): TangoError {
+  return new TangoError('ERR_CLOSED', CLOSED);
+}

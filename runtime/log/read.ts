@@ -51,7 +51,7 @@ export function* decidePosition(client: LogAccess, position: Position): Procedur
 }
 
 export function unwrittenError(position: Position): TangoError {
-  const text = `nothing is written at or beyond the tail: position=${position}`;
+  const text = `nothing is written at or beyond the tail: position=${position}; read below log.tail()`;
   return new TangoError('ERR_UNWRITTEN', text, { position });
 }
 

@@ -11,7 +11,6 @@ import { alignUp } from '../../shared-memory/words.ts';
 import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
 import { DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
 import { checkDurability, type Durability } from '../log/durability.ts';
-import { tableBytesMin } from './table-threshold.ts';
 
 /**
  * The options of {@link open}. An unknown option, or a value that is out of range, causes
@@ -345,4 +344,18 @@ function checkFit(sizes: LogOptions): void {
     `logBytes is too small for two of the largest entries and their headers, which need ${enough} bytes: ` +
     `logBytes=${sizes.logBytes}, entryBytesMax=${sizes.entryBytesMax}`;
   throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; raise logBytes, or lower entryBytesMax`);
+}
+
+/** The size from which the state of a map, sorted map or set is stored as a table. */
+const TABLE_BYTES_MIN = 4 * 2 ** 20;
+
+/**
+ * Returns TABLE_BYTES_MIN for a log that is being opened. It reaches the other threads in LogSizes.
+ *
+ * FOR TESTS ONLY: TANGOLOG_TEST_TABLE_BYTES replaces it, so that small objects use tables too. Child
+ * processes inherit the variable. It is not part of the public interface.
+ */
+export function tableBytesMin(): number {
+  const forTests = Number(process.env.TANGOLOG_TEST_TABLE_BYTES);
+  return forTests > 0 ? forTests : TABLE_BYTES_MIN;
 }

@@ -17,8 +17,15 @@ import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { type AppendGuard, DECLINED } from '../../shared-memory/lane.ts';
+import {
+  clearTimeout,
+  performance,
+  setTimeout,
+  type Timer,
+} from '../../shared-memory/real-time.ts';
+import type { ViewTable } from '../../shared-memory/view-table.ts';
 import { dropFromUnits } from '../log/chain.ts';
-import { Deadline, RepairBackoff, timeoutError } from '../log/deadline.ts';
+import { Deadline, RepairBackoff, timeoutError, tooManyStreamsError } from '../log/deadline.ts';
 import type { Completion } from '../log/deferred.ts';
 import { diskError } from '../log/disk-error.ts';
 import { type InlineSync, untilTrimsDurable, wakeJournal } from '../log/durable-results.ts';
@@ -31,15 +38,15 @@ import {
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
+import { Queue } from '../log/queue.ts';
+import { TimeSlice } from '../log/time-slices.ts';
 import { BatchCursor } from '../store/batch-cursor.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { StoreReplaced } from '../store/segment-writer.ts';
-import { AppendQueue } from './append-queue.ts';
 import { FileLock } from './file-lock.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreFollower } from './store-follower.ts';
 import { StoreMember } from './store-member.ts';
-import { StoreWatcher } from './store-watcher.ts';
 import { StoreWriter } from './store-writer.ts';
 
 export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineSync {
@@ -366,11 +373,7 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
         sequencer.isTail(position),
         'the holder of the write lock has followed the whole file',
       );
-      if (!sequencer.hasCapacityForAll(streams, streams.length))
-        throw new TangoError(
-          'ERR_TOO_MANY_STREAMS',
-          'the log has reached the maximum number of streams',
-        );
+      if (!sequencer.hasCapacityForAll(streams, streams.length)) throw tooManyStreamsError();
       for (let i = 0; i < streams.length; i++)
         client.sequencerHandler.nextHeader(
           streams[i],
@@ -418,4 +421,151 @@ export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineS
     if (client.sequence % APPENDS_PER_TIMED === 0) client.onTimedAppend();
     return position;
   }
+}
+
+interface QueuedAppend {
+  readonly entry: AppendRequest;
+  readonly completion: Completion<Position>;
+  readonly check: (() => void) | undefined;
+  readonly deadline: Deadline;
+  readonly bytes: number;
+}
+
+/** The appends of one thread that wait for the write lock of a shared store. They are written in order. */
+class AppendQueue {
+  readonly #client: LogClient;
+  readonly #lock: FileLock;
+  readonly #append: (entry: AppendRequest) => Position;
+  readonly #queue = new Queue<QueuedAppend>();
+  #isRunning = false;
+
+  /** @param append Appends an entry with the write lock, or returns DECLINED if it has to be called again. */
+  constructor(client: LogClient, lock: FileLock, append: (entry: AppendRequest) => Position) {
+    this.#client = client;
+    this.#lock = lock;
+    this.#append = append;
+  }
+
+  get isEmpty(): boolean {
+    return this.#queue.first === undefined;
+  }
+
+  /** Copies the entry, and appends it after the earlier entries. See SharedStoreCalls.append(). */
+  add(request: AppendRequest, completion: Completion<Position>, check?: () => void): void {
+    const client = this.#client;
+    const entry = {
+      ...request,
+      payload: new Uint8Array(request.payload),
+      streams: Array.from(request.streams),
+    };
+    const bytes = client.space.footprint(entry.payload.length, entry.streams.length);
+    client.space.inFlight += bytes;
+    this.#queue.add({ entry, completion, check, deadline: new Deadline(client), bytes });
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    const failed = (error: unknown): void => {
+      this.#isRunning = false;
+      for (const queued of this.#queue.takeAll()) this.#end(queued).failed(error);
+    };
+    client.run(this.#run(), { done: () => {}, failed });
+  }
+
+  *#run(): Procedure<void> {
+    const slice = new TimeSlice(this.#client.context, TimeSlice.SHORT_STEPS);
+    for (let first = this.#queue.first; first !== undefined; first = this.#queue.first) {
+      let outcome: Position | TangoError;
+      try {
+        outcome = yield* this.#appendWhenPossible(first);
+      } catch (error) {
+        // The client resumes no procedure after it has left the log, so let the whole queue fail then.
+        if (!(error instanceof TangoError) || error.code === 'ERR_ACTOR_EXITED') throw error;
+        outcome = error;
+      }
+      this.#queue.take();
+      if (typeof outcome === 'number') this.#end(first).done(outcome);
+      else this.#end(first).failed(outcome);
+      if (slice.isOver() && !this.isEmpty) yield* slice.next();
+    }
+    this.#isRunning = false;
+  }
+
+  *#appendWhenPossible({ entry, check, deadline }: QueuedAppend): Procedure<Position> {
+    const append = (): Position => {
+      check?.();
+      return this.#append(entry);
+    };
+    for (const backoff = new RepairBackoff(this.#client); ; yield* backoff.pause()) {
+      const position = yield* this.#lock.withLock(append, deadline);
+      if (position !== DECLINED) return position;
+      if (deadline.passed) throw timeoutError('the sequencer', 'nothing was appended');
+      if (backoff.wouldDeadlock)
+        throw timeoutError('the sequencer', 'this thread is blocked while it migrates the log');
+    }
+  }
+
+  #end({ bytes, completion }: QueuedAppend): Completion<Position> {
+    this.#client.space.inFlight -= bytes;
+    return completion;
+  }
+}
+
+/** If a check leaves threads waiting, an event within this time is handled only after a pause this long. */
+const PAUSE_MS = 1;
+/** The polling interval if the file cannot be watched, for example because the user has too many watches. */
+const POLL_MS = 4;
+
+/**
+ * Wakes the threads that wait for entries when another process writes to the store. Only a waiting thread
+ * watches the file, and only for one event at a time, so a process that waits for nothing is never woken.
+ */
+class StoreWatcher {
+  readonly #access: StoreAccess;
+  readonly #views: ViewTable;
+  readonly #trySync: () => boolean;
+  /** Ends the watch in progress. */
+  #stop: (() => void) | undefined;
+  #timer: Timer | undefined;
+  #uselessEventMs = Number.NEGATIVE_INFINITY;
+
+  constructor(access: StoreAccess, views: ViewTable, trySync: () => boolean) {
+    this.#access = access;
+    this.#views = views;
+    this.#trySync = trySync;
+  }
+
+  /**
+   * Call it BEFORE the last check for new entries. Any later write makes this thread follow the file, as long
+   * as a thread of this process is waiting.
+   */
+  watch(): void {
+    if (this.#stop !== undefined || this.#timer !== undefined) return;
+    this.#stop = this.#access.watch(this.#onEvent);
+    if (this.#stop === undefined) this.#timer = setTimeout(this.#follow, POLL_MS).unref();
+  }
+
+  close(): void {
+    this.#stop?.();
+    clearTimeout(this.#timer);
+    this.#stop = this.#timer = undefined;
+  }
+
+  readonly #onEvent = (): void => {
+    this.close();
+    if (performance.now() - this.#uselessEventMs >= PAUSE_MS) this.#follow();
+    else this.#timer = setTimeout(this.#follow, PAUSE_MS).unref();
+  };
+
+  readonly #follow = (): void => {
+    this.#timer = undefined;
+    if (!this.#views.hasWaiters) return;
+    this.watch();
+    let isAtEnd = false;
+    try {
+      isAtEnd = this.#trySync();
+    } catch {
+      // The waiting threads meet the same error once they are awake.
+    }
+    if (!isAtEnd) this.#views.wakeWaiters();
+    if (this.#views.hasWaiters) this.#uselessEventMs = performance.now();
+  };
 }

@@ -2,9 +2,9 @@
 import { fstatSync, watch, writeSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { TangoError } from '../../common/tango-error.ts';
 import { nap } from '../../shared-memory/idle.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
+import { closedError } from '../log/open-state.ts';
 import { diskFileOn, type FileCheck, fileCheck } from '../store/disk-folder.ts';
 import {
   listProcesses,
@@ -78,8 +78,7 @@ export async function openStoreAccess(
     const { dev, ino } = await log.stat({ bigint: true });
     if (dev !== location.file.dev || ino !== location.file.ino) throw replacedError(directory);
     roster = rosterOn(log.fd);
-    if (!(await lockShared(log)) || !roster.attach(location.process))
-      throw new TangoError('ERR_CLOSED', 'the log is closed');
+    if (!(await lockShared(log)) || !roster.attach(location.process)) throw closedError();
     writeLock = await openWriteLock(log, location);
     const appender = mayGrow ? await opened(path, 'a') : undefined;
     const file = diskFileOn(log.fd, directory);

@@ -20,13 +20,8 @@ import { PROCESS_MAX } from '../store/process-roster.ts';
 import { copiesIn, segmentsFrom, withoutOriginals } from '../store/segment-list.ts';
 import { segmentOffset } from '../store/segments.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
-import {
-  contentsOf,
-  damagedError,
-  rewriteUnsynced,
-  type StoreContents,
-} from '../store/store-scanner.ts';
-import { upgradeFormat } from '../store/store-shape.ts';
+import { contentsOf, rewriteUnsynced, type StoreContents } from '../store/store-scanner.ts';
+import { damagedError, upgradeFormat } from '../store/store-shape.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreWriter } from './store-writer.ts';
 

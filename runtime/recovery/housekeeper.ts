@@ -13,17 +13,21 @@
  */
 import { parentPort } from 'node:worker_threads';
 import type { Actor, ActorContext } from '../../actors/actor.ts';
+import { type UnitId, unitActor } from '../../actors/actor-ids.ts';
+import { FILL_ROUND_POSITIONS_MAX } from '../../actors/config.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { Message } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
+import { dropFromUnits, fillPosition } from '../log/chain.ts';
 import type { ClientTimes } from '../log/client-options.ts';
+import type { LogAccess } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
-import type { Procedure } from '../log/procedure.ts';
+import type { Position } from '../log/log-entry.ts';
+import { type Procedure, pause } from '../log/procedure.ts';
+import { decidedRunEnd } from '../log/read.ts';
 import { clientOn } from '../log/thread-client.ts';
-import { ChunkWarmer } from './chunk-warmer.ts';
-import { HoleFiller } from './hole-filler.ts';
 import { Monitor } from './monitor.ts';
 import { repair } from './repair.ts';
 import { restore } from './restore.ts';
@@ -145,5 +149,121 @@ export class Housekeeper implements Actor {
         ended();
       },
     });
+  }
+}
+
+/**
+ * Fills the holes that were below the tail one round ago, advances the decided mark, and finishes interrupted
+ * trims. If its thread dies, the decided mark and the units' watermarks lag behind until the thread is
+ * replaced. Readers do not depend on it, because they fill any hole that they encounter.
+ */
+class HoleFiller {
+  readonly #client: LogAccess;
+  /** The tail one round ago. Every writer below it has had `holeFillMs` to finish. */
+  #tailBefore: Position = 0;
+  /** The position below which every unit has dropped its entries, and the epoch in which that was done. */
+  #trimmed: Position = 0;
+  #trimmedEpoch = 0;
+
+  constructor(client: LogAccess) {
+    this.#client = client;
+  }
+
+  /**
+   * Fills a position. Returns false if that fails, for example because a unit is full, lost or unresponsive.
+   * The decided mark then stops at the position, but later holes are still filled.
+   */
+  *#decide(position: Position): Procedure<boolean> {
+    try {
+      yield* fillPosition(this.#client, position);
+      return true;
+    } catch (error) {
+      if (error instanceof TangoError) return false;
+      throw error;
+    }
+  }
+
+  /** Reminds units to reclaim memory, in case a trimming thread or the unit's actor has died. */
+  #reclaim(): void {
+    for (const unit of this.#client.map.units()) {
+      if (this.#client.memory.unit(unit).slots.needsReclaim)
+        this.#client.requestReclaim(unitActor(unit));
+    }
+  }
+
+  /**
+   * Makes every unit drop the entries that are trimmed or, for a log on disk, evicted to the file. The thread
+   * that started the trim or eviction may have died before it reached every unit.
+   */
+  *#finishTrim(): Procedure<void> {
+    const mark = this.#client.memory.sequencer.memoryMark();
+    const { epoch } = this.#client.map;
+    if (mark === this.#trimmed && epoch === this.#trimmedEpoch) return;
+    yield* dropFromUnits(this.#client, mark);
+    this.#trimmed = mark;
+    this.#trimmedEpoch = epoch;
+  }
+
+  *round(): Procedure<void> {
+    const { sequencer } = this.#client.memory;
+    const limit = this.#tailBefore;
+    this.#tailBefore = this.#client.tail();
+    this.#reclaim();
+    const start = sequencer.decidedMark();
+    const end = Math.min(limit, start + FILL_ROUND_POSITIONS_MAX);
+    yield* this.#finishTrim();
+    let stuck = false;
+    for (let position = start; position < end; position++) {
+      position = decidedRunEnd(this.#client, position, end);
+      if (!stuck) sequencer.raiseDecidedMark(position);
+      if (position < end && !(yield* this.#decide(position))) stuck = true;
+    }
+    if (!stuck) sequencer.raiseDecidedMark(end);
+    this.#client.releaseChunks();
+  }
+}
+
+const AHEAD_BYTES_MAX = 8 * 2 ** 20;
+/** The bytes touched in one flight. A reconfiguration may wait for the flight, which takes about 1 ms. */
+const STEP_BYTES = 128 * 1024;
+
+/**
+ * Pre-faults the memory that writers will use next. The operating system maps a page on first use, which
+ * costs a writer as much time as several appends. In each unit, the warmer touches as many chunks ahead as
+ * writers have used so far, up to AHEAD_BYTES_MAX. It has nothing left to do once the whole unit has been
+ * used.
+ *
+ *   ├── used by writers ──┼── touched by the warmer ──┼── not mapped yet ──┤
+ */
+export class ChunkWarmer {
+  readonly #client: LogAccess;
+  /** For each unit, the index of the first chunk that the warmer has not touched yet. */
+  readonly #touched = new Map<UnitId, number>();
+  /** For each unit, the index of the first chunk that the warmer has never seen in use. */
+  readonly #used = new Map<UnitId, number>();
+
+  constructor(client: LogAccess) {
+    this.#client = client;
+  }
+
+  *round(): Procedure<void> {
+    const { map, memory } = this.#client;
+    // A log on disk holds only its newest entries in memory, and reuses the same few chunks.
+    if (memory.sizes.hasWindow) return;
+    for (const unit of map.units()) {
+      const { chunks } = memory.unit(unit);
+      let used = this.#used.get(unit) ?? 0;
+      while (used < chunks.allocated() && !chunks.isFree(used)) used++;
+      this.#used.set(unit, used);
+      const ahead = Math.min(used, AHEAD_BYTES_MAX / chunks.chunkBytes);
+      const end = Math.min(chunks.allocated(), used + ahead);
+      for (let chunk = Math.max(used, this.#touched.get(unit) ?? 0); chunk < end; chunk++) {
+        this.#touched.set(unit, chunk + 1);
+        for (let start = 0; start < chunks.chunkBytes; start += STEP_BYTES) {
+          memory.unit(unit).prefault(chunk, start, start + STEP_BYTES);
+          yield* pause(0);
+        }
+      }
+    }
   }
 }

@@ -142,7 +142,7 @@ function checkCapacity({ map, memory }: LogAccess, change: Change, spares: numbe
   }
   if (change.isRequested && memory.layoutStore.isNearlyFull()) {
     const text = `the log has been reconfigured too many times: epoch=${map.epoch}`;
-    throw new TangoError('ERR_LOG_FULL', text);
+    throw new TangoError('ERR_LOG_FULL', `${text}; the count starts again when the log is opened`);
   }
 }
 

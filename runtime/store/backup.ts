@@ -43,7 +43,8 @@ const ATTEMPTS_MAX = 3;
 export async function backUp(log: BackupSource, directory: string): Promise<Position> {
   const { path, lock, folder } = await acquireDirectory(directory, 'backup');
   try {
-    if (hasStore(path)) throw new Error('the directory already contains a store');
+    if (hasStore(path))
+      throw new Error('the directory already contains a store; choose an empty directory');
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const end = await tryBackUp(log, folder);
       if (end !== undefined) return end;

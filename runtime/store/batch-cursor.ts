@@ -31,8 +31,7 @@ import { SegmentList, type StartedSegment, withoutOriginals } from './segment-li
 import { StoreReplaced } from './segment-writer.ts';
 import { segmentOffset } from './segments.ts';
 import { STORE_NAME } from './store-file.ts';
-import { damagedError } from './store-scanner.ts';
-import { SHAPE_BYTES } from './store-shape.ts';
+import { damagedError, SHAPE_BYTES } from './store-shape.ts';
 
 /** The size of the first read of advance(), which usually finds little or nothing, and of later reads. */
 const [FIRST_READ_BYTES, READ_BYTES] = [512, 32 * 1024];

@@ -12,20 +12,34 @@
  * prevents them from doing so. If such a version holds the folder, locking fails (folder-lock.ts).
  */
 
-import { ftruncateSync, lstatSync, realpathSync, statSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  ftruncateSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  realpathSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
-import { join } from 'node:path';
+import { connect } from 'node:net';
+import { basename, join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
+import { setTimeout } from '../../shared-memory/real-time.ts';
 import {
   busyError,
+  type DirectoryHolder,
   type DirectoryUse,
   lockedError,
+  machine,
   readHolder,
   thisThread,
 } from './directory-holder.ts';
-import { type FileIdentity, isSameFile, unlessMissing } from './disk-folder.ts';
+import { type FileIdentity, isSameFile, modifiedMs, unlessMissing } from './disk-folder.ts';
 import { isFull } from './file-system.ts';
-import { folderHolder, isFolderLock, QUIET_MS, removeDeadFolder } from './folder-lock.ts';
 import { adoptFile, removeUnusable, WRITE_FLAGS } from './side-files.ts';
 import { STORE_NAME } from './store-file.ts';
 import { StoreLock, sleepOneMs } from './store-lock.ts';
@@ -91,7 +105,7 @@ async function withRetries<T>(directory: string, attempt: () => Promise<T>): Pro
 }
 
 export function noSpaceError(directory: string, cause: unknown): TangoError {
-  const text = `the disk has no space for a store: directory=${directory}`;
+  const text = `the disk has no space for a store: directory=${directory}; free some space`;
   return new TangoError('ERR_DISK_FULL', text, { cause });
 }
 
@@ -263,4 +277,96 @@ function tryClearAndLock(file: FileHandle): boolean {
   ftruncateSync(file.fd);
   unlock(file);
   return tryLock(file);
+}
+
+const POLL_MS = 200;
+/**
+ * An unreachable holder counts as dead if it does not touch its file for this long. The time allows for
+ * timers that are delayed by disk I/O or garbage collection.
+ */
+const QUIET_MS = 10_000;
+const HOLDER = /^[\da-f]{12}\.json$/;
+/** The files that are safe to delete: a holder's own, and those that file managers leave in any folder. */
+const REMOVABLE = /^([\da-f]{12}(\.json)?|\.DS_Store|\._.*|\.directory|Thumbs\.db|desktop\.ini)$/i;
+
+/**
+ * Detects the directory lock of earlier versions of tangolog, which may still be running. They create `lock`
+ * as a folder:
+ *
+ *     lock/ID.json   identifies the holder, who touches the file every second
+ *     lock/ID        a socket on which the holder listens
+ *
+ * The kernel accepts connections on the socket while the holder is alive, even if its event loop is
+ * blocked. If the socket is unreachable, as from another machine, the holder is dead once it stops touching
+ * its file.
+ */
+function isFolderLock(lock: string): boolean {
+  return lstatSync(lock, { throwIfNoEntry: false })?.isDirectory() === true;
+}
+
+/** Resolves to the live process that holds the folder lock, or to undefined if there is none. */
+async function folderHolder(
+  lock: string,
+  quietMs: number,
+  names = readdirSync(lock),
+): Promise<DirectoryHolder | undefined> {
+  const file = names.find((name) => HOLDER.test(name));
+  if (file === undefined) return undefined;
+  const path = join(lock, file);
+  const holder = readHolder(path);
+  const errorCode = await probeSocket(lock, basename(file, '.json'));
+  // EAGAIN means that the holder is alive, but its listen backlog is full.
+  if (errorCode === undefined || errorCode === 'EAGAIN') return holder;
+  if (errorCode === 'ECONNREFUSED' && holder.machine === machine()) return undefined;
+  return (await isTouched(path, quietMs)) ? holder : undefined;
+}
+
+/**
+ * Removes a dead holder's folder, or resolves to the live holder. It deletes only the files that it listed at
+ * the start. Each holder's file names are unique, so a new holder's files are never deleted.
+ */
+async function removeDeadFolder(lock: string, quietMs: number) {
+  // List BEFORE checking the holder, because a new holder's files may appear afterwards.
+  const names = readdirSync(lock);
+  const holder = await folderHolder(lock, quietMs, names);
+  if (holder !== undefined) return holder;
+  const foreign = names.find((name) => !REMOVABLE.test(name));
+  if (foreign !== undefined)
+    throw new Error(`the lock folder has an unknown file: ${join(lock, foreign)}`);
+  for (const name of names) rmSync(join(lock, name), { force: true });
+  rmdirSync(lock);
+  return undefined;
+}
+
+/** Connects to the holder's socket. Resolves to undefined on success, and to the error code otherwise. */
+async function probeSocket(lock: string, id: string): Promise<string | undefined> {
+  if (process.platform === 'win32') return connectError(`\\\\.\\pipe\\tangolog-${id}`);
+  if (process.platform !== 'linux') return connectError(join(lock, id));
+  // Go through a descriptor, because socket paths are limited to about 100 bytes.
+  const folder = openSync(lock, 'r');
+  try {
+    return await connectError(`/proc/self/fd/${folder}/${id}`);
+  } finally {
+    closeSync(folder);
+  }
+}
+
+function connectError(path: string): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const socket = connect(path, () => {
+      socket.destroy();
+      resolve(undefined);
+    });
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code));
+  });
+}
+
+async function isTouched(path: string, quietMs: number): Promise<boolean> {
+  const touchedMs = modifiedMs(path);
+  // Count polls instead of elapsed time, so that a process that was suspended still polls long enough.
+  for (let leftMs = quietMs; leftMs > 0; leftMs -= POLL_MS) {
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    if (modifiedMs(path) !== touchedMs) return true;
+  }
+  return false;
 }

@@ -6,6 +6,7 @@ import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
+import { closedError } from '../log/open-state.ts';
 import { retryWhileBusy } from './busy-files.ts';
 import { copyOwnership, type Ownership, PRIVATE_MODE } from './file-ownership.ts';
 import type { Folder, OpenFile, ReadableFile } from './file-system.ts';
@@ -224,8 +225,7 @@ export function sharedDiskFile(descriptor: () => number): ReadableFile {
       cause = error;
     }
     // EBADF occurs if the owning thread was terminated, which closes its descriptors.
-    if (descriptor() < 0 || codeOf(cause) === 'EBADF')
-      throw new TangoError('ERR_CLOSED', 'the log is closed');
+    if (descriptor() < 0 || codeOf(cause) === 'EBADF') throw closedError();
     throw new TangoError(
       'ERR_DISK_FAILED',
       `the store cannot be read: ${(cause as Error).message}`,

@@ -17,7 +17,7 @@ import { allocateLog, LogMemory } from '../../actors/log-memory.ts';
 import { firstProjection } from '../../actors/projection.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
-import { journalOn } from '../journal/journaling.ts';
+import { journalOn } from '../journal/journal.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import { open } from '../open.ts';
 import { checkOpenOptions, type OpenOptions } from '../options/open-options.ts';

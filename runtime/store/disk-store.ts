@@ -266,7 +266,7 @@ function checkFits(recordBytes: readonly number[], shape: StoreShape, options: L
   const allowed = limit * (1 + EXCESS_SHARE) + Math.min(limit, EXCESS_BYTES);
   if (bytes - (recordBytes.length > 1 ? recordBytes[0] : 0) <= allowed) return;
   const text = `the store's contents do not fit into the log: bytes=${bytes}, logBytes=${options.logBytes}`;
-  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}, raise logBytes`);
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; raise logBytes`);
 }
 
 /**

@@ -24,8 +24,8 @@ import { sharedDiskFile } from './disk-folder.ts';
 import type { ReadableFile } from './file-system.ts';
 import { BatchLoader, type FileShape, type Page, SegmentIndex } from './segment-index.ts';
 import { segmentOffset, segmentsIn } from './segments.ts';
-import { damagedError } from './store-damage.ts';
 import { STORE_NAME } from './store-file.ts';
+import { damagedError } from './store-shape.ts';
 
 /** How many times to list the segments again. A listing can miss a segment that is being moved. */
 const LISTINGS_MAX = 3;

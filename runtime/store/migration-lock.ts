@@ -5,8 +5,7 @@
  */
 import { TangoError } from '../../common/tango-error.ts';
 import { listProcesses, type ProcessRecord, pidsOf } from './process-files.ts';
-import { directoryError, type StoreDirectory } from './store-directory.ts';
-import { waitForDirectory } from './wait-for-directory.ts';
+import { directoryError, type StoreDirectory, waitForDirectory } from './store-directory.ts';
 
 /**
  * Locks the directory of a store that this process has open with `processes: true`. Rejects with ERR_LOCKED

@@ -92,8 +92,11 @@ function writeMove(directory: string, move: Move): void {
 export function checkNotMoved(folder: Folder, directory: string): void {
   const move = readMove(folder);
   if (move === undefined) return;
-  const text = 'the store has moved to etcd, or was about to: open it with `etcd` as well';
-  throw new TangoError('ERR_UNSUPPORTED', `${text}: directory=${directory} prefix=${move.prefix}`);
+  const text = 'the store has moved to etcd, or was about to';
+  throw new TangoError(
+    'ERR_UNSUPPORTED',
+    `${text}: directory=${directory} prefix=${move.prefix}; open it with \`etcd\` as well`,
+  );
 }
 
 function readMove(folder: Folder): Move | undefined {

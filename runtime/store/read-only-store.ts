@@ -26,11 +26,10 @@ import { listProcesses } from './process-files.ts';
 import type { StoreEnd } from './segment-writer.ts';
 import { segmentOffset } from './segments.ts';
 import { copyStore, type StoreCopy } from './store-copy.ts';
-import { damagedError, RECOVER_REMEDY } from './store-damage.ts';
 import { directoryError } from './store-directory.ts';
 import { STORE_NAME } from './store-file.ts';
 import { type StoreContents, StoreScanner, type StoreVisitor } from './store-scanner.ts';
-import { readHeader, type StoreShape } from './store-shape.ts';
+import { damagedError, RECOVER_REMEDY, readHeader, type StoreShape } from './store-shape.ts';
 import { TolerantFile } from './tolerant-file.ts';
 import { openWindow } from './window.ts';
 

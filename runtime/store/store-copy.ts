@@ -17,8 +17,8 @@ import { StoreReplaced } from './segment-writer.ts';
 import { segmentOffset, segmentsIn } from './segments.ts';
 import { STORE_NAME, type StoreFile } from './store-file.ts';
 import { StoreRewriter } from './store-rewriter.ts';
-import { damagedError, type StoreContents, StoreScanner } from './store-scanner.ts';
-import { encodeShape, ID_END } from './store-shape.ts';
+import { type StoreContents, StoreScanner } from './store-scanner.ts';
+import { damagedError, encodeShape, ID_END } from './store-shape.ts';
 
 const ATTEMPTS_MAX = 100;
 /** Damage is reported once this many consecutive attempts have failed at the same position. */

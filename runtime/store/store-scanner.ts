@@ -33,10 +33,7 @@ import {
 } from './segment-list.ts';
 import { EMPTY, type StoreEnd } from './segment-writer.ts';
 import { SEGMENTS_MIN, type Segment, segmentOffset, segmentsIn } from './segments.ts';
-import { damagedError } from './store-damage.ts';
-import type { StoreShape } from './store-shape.ts';
-
-export { damagedError };
+import { damagedError, type StoreShape } from './store-shape.ts';
 
 /** The result of recovery: what the file contains, and where the next batch is written. */
 export interface StoreContents {

@@ -16,12 +16,11 @@
 import { crc32 } from 'node:zlib';
 import { STORAGE_UNITS_MAX } from '../../actors/config.ts';
 import { footprintMax, type LogSizes, limitOf, nominalBytes } from '../../actors/log-memory.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { TangoError, type TangoErrorDetails } from '../../common/tango-error.ts';
 import { alignUp, ceilPowerOfTwo } from '../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
 import { type OpenFile, writeFully } from './file-system.ts';
 import { eraseMarks } from './header-marks.ts';
-import { damagedError, RECOVER_REMEDY } from './store-damage.ts';
 
 /** The format that this version writes. It reads all earlier formats as well. */
 export const FORMAT = 3;
@@ -115,7 +114,8 @@ export function readHeader(file: Pick<OpenFile, 'read'>, name: string): StoreHea
   eraseMarks(block);
   if (MAGIC.compare(block, 0, MAGIC.length) !== 0) {
     const remedy = `if it was a store, ${RECOVER_REMEDY}`;
-    throw new TangoError('ERR_CORRUPT', `not a tangolog store: file=${name}, offset=0; ${remedy}`);
+    const text = `the file is not a tangolog store: file=${name}, offset=0`;
+    throw new TangoError('ERR_CORRUPT', `${text}; ${remedy}`);
   }
   const format = bytes < SHAPE_BYTES ? undefined : formatOf(block);
   if (format === undefined) throw damagedError(name, 0);
@@ -123,7 +123,7 @@ export function readHeader(file: Pick<OpenFile, 'read'>, name: string): StoreHea
     const text = `a later version of tangolog has written the store: file=${name}, format=${format}`;
     throw new TangoError(
       'ERR_UNSUPPORTED',
-      `${text}, this version reads up to ${FORMAT}: upgrade it`,
+      `${text}; this version reads up to ${FORMAT}, so upgrade tangolog`,
     );
   }
   return { format, shape: JSON.parse(block.toString('utf8', TEXT_AT)) as StoreShape };
@@ -163,4 +163,21 @@ function withFormat(block: Buffer, format: number): Buffer {
   copy.writeUInt32LE(format, FORMAT_AT);
   copy.writeUInt32LE(crc32(copy.subarray(FORMAT_AT)), CHECKSUM_AT);
   return copy;
+}
+
+export const RECOVER_REMEDY =
+  'restore a backup, or run `tangolog recover DIR TO` to copy what can be read to a new store';
+
+/**
+ * Creates the error for damage in a store's file.
+ *
+ * @param name The name of the file.
+ */
+export function damagedError(
+  name: string,
+  offset: number,
+  details?: TangoErrorDetails,
+): TangoError {
+  const text = `the store is damaged: file=${name}, offset=${offset}`;
+  return new TangoError('ERR_CORRUPT', `${text}; ${RECOVER_REMEDY}`, details);
 }

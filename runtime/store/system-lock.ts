@@ -60,7 +60,7 @@ export function tryLockRange(descriptor: number, range: ByteRange, isExclusive =
     const { code = '', message } = cause as NodeJS.ErrnoException;
     if (ALREADY_LOCKED_CODES.includes(code)) return false;
     const text = `the directory's file system does not support locks: ${code} ${message}`;
-    throw new TangoError('ERR_UNSUPPORTED', text, { cause });
+    throw new TangoError('ERR_UNSUPPORTED', `${text}; use a directory on a local disk`, { cause });
   }
   return true;
 }

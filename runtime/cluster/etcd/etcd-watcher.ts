@@ -224,7 +224,10 @@ export class EtcdWatcher {
     this.#rebuildLocations(stored.slice(0, stored.length - missing.length));
     if (this.#seen.batches + missing.length !== batches) {
       const text = `batches=${batches - this.#seen.batches} found=${missing.length}`;
-      throw new TangoError('ERR_CORRUPT', `batches of the log are missing in etcd: ${text}`);
+      throw new TangoError(
+        'ERR_CORRUPT',
+        `batches of the log are missing in etcd: ${text}; restore a backup`,
+      );
     }
     while (missing.length > 0 && this.#seen.position + missing[0].entries <= this.#from) {
       const next = missing.shift()!;

@@ -1,16 +1,18 @@
 /** Creates a log under a key prefix, or verifies that the prefix holds a compatible log. */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ClusterShape, GivenSizes } from '../cluster-log.ts';
+import type { KeyValue } from './catch-up.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { type EtcdFailure, Status } from './etcd-failure.ts';
 import { STATUS, Target } from './etcd-messages.ts';
-import { upgradeFormat } from './format-upgrade.ts';
 import {
+  type Base,
   decodeMeta,
   encodeBase,
   encodeMeta,
   FIRST_BASE,
   FORMAT,
+  fromValue,
   type LogKeys,
   type Meta,
 } from './log-keys.ts';
@@ -126,7 +128,10 @@ export async function readMeta(
   const { format, ...known } = meta;
   if (format > FORMAT) {
     const text = 'the log in etcd was written by a later version of tangolog';
-    throw new TangoError('ERR_UNSUPPORTED', `${text}: prefix=${prefix} format=${format}`);
+    throw new TangoError(
+      'ERR_UNSUPPORTED',
+      `${text}: prefix=${prefix} format=${format}; upgrade tangolog`,
+    );
   }
   for (const name of FIXED_SIZES) {
     if ((given[name] ?? known[name]) === known[name]) continue;
@@ -150,4 +155,59 @@ export function foreignPrefixError(
 ): TangoError {
   const text = `etcd.prefix must ${allowed}: prefix=${prefix}`;
   return new TangoError('ERR_INVALID_ARGUMENT', text);
+}
+
+/**
+ * Upgrades a log in etcd from an earlier format, in one transaction (docs/operations/etcd.md#upgrading).
+ *
+ * Processes read `meta` only when they join, so a new format number there does not stop running processes.
+ * The upgrade is therefore rejected while any process is alive. A process that has lost its lease, or is
+ * still joining, is stopped by the new base before it reads a later batch. In format 1, the base has another
+ * key, whose deletion makes the log appear deleted. Later formats reject the `format` field of the base.
+ *
+ * Performs the upgrade. Does nothing if `meta` no longer has `modRevision`, or if the log was trimmed in
+ * the meantime; the caller then reads `meta` again. Throws ERR_UNSUPPORTED while processes of the earlier
+ * `format` have the log open.
+ */
+async function upgradeFormat(
+  client: EtcdClient,
+  { format, modRevision }: { readonly format: number; readonly modRevision: number },
+  meta: Meta,
+): Promise<void> {
+  const { keys } = client;
+  const key = format === 1 ? keys.baseOfFormat1 : keys.base;
+  const [base] = (await client.transact({ success: [{ range: { key } }] })).found;
+  const { succeeded, found } = await client.transact({
+    compare: [
+      { target: Target.MOD, key: keys.meta, modRevision },
+      { target: Target.MOD, key, modRevision: base?.modRevision ?? 0 },
+      { target: Target.CREATE, ...keys.liveKeys, createRevision: 0 },
+    ],
+    success: [
+      { put: { key: keys.meta, value: encodeMeta(meta) } },
+      ...(base === undefined ? [] : baseOperations(client, base)),
+    ],
+    failure: [{ range: { key: keys.meta } }, { range: { ...keys.liveKeys, keysOnly: true } }],
+  });
+  const [current, liveKey] = found;
+  if (succeeded || current?.modRevision !== modRevision || liveKey === undefined) return;
+  const text =
+    `the log in etcd needs an upgrade to format ${meta.format}, but a process of an earlier version of ` +
+    'tangolog has it open. Stop all such processes, then start this one again; after killing one, wait ' +
+    'for its sessionTimeoutMs to pass';
+  throw new TangoError('ERR_UNSUPPORTED', `${text}: prefix=${keys.prefix} format=${format}`);
+}
+
+/**
+ * Returns the operations that replace the base. Because a watch can miss events (see etcd-watcher.ts), the
+ * upgrade also counts as a trimmed batch. A watcher that has missed it finds a gap before the next batch,
+ * and reads the keys again.
+ */
+function baseOperations({ keys }: EtcdClient, { key, value }: KeyValue) {
+  const base = fromValue<Base>(value);
+  return [
+    ...(key === keys.base ? [] : [{ delete: { key } }]),
+    { put: { key: keys.base, value: encodeBase({ ...base, batches: base.batches + 1 }) } },
+    { put: { key: keys.head } },
+  ];
 }

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { monotonicMs } from '../../shared-memory/real-time.ts';
 import { ProcessFile, rosterOn } from '../store/process-files.ts';
-import { OtherProcess } from './other-process.ts';
+import { OtherProcess } from './process-watch.ts';
 
 const NUMBER = 7;
 const LEASE_MS = 600_000;
@@ -13,7 +13,7 @@ const LEASE_MS = 600_000;
 const AGES_MS = { fresh: 0, old: 2 * LEASE_MS, ahead: -2 * LEASE_MS };
 type Heartbeat = keyof typeof AGES_MS | 'missing';
 
-const otherProcess = suite('other process');
+const otherProcess = suite('process watch');
 
 /** Publishes the two copies of a heartbeat, and returns what a new process concludes from them. */
 function observe(inRecord: Heartbeat | 'foreign', inRoster: Heartbeat, hasLeft = false) {

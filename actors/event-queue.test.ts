@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EventQueue } from './event-queue.ts';
-import { Random } from './random.ts';
+import { Random } from './simulation/random.ts';
 
 const queue = suite('event queue');
 

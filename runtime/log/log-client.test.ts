@@ -2,15 +2,15 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { within } from '../../shared-memory/testing/within.ts';
 import { allocateViewTable, ViewTable } from '../../shared-memory/view-table.ts';
-import { Arrivals } from './arrivals.ts';
+import { Arrivals } from './log-client.ts';
 
 /** A poll interval longer than any test, so that only a notification can end a wait. */
 const NEVER_MS = 1e9;
 
-const arrivals = suite('arrivals');
+const logClient = suite('log client');
 const nothing = (): boolean => false;
 
-arrivals('a notification wakes every waiter, including one that started later', async () => {
+logClient('a notification wakes every waiter, including one that started later', async () => {
   const table = new ViewTable(allocateViewTable(1));
   const own = new Arrivals(table, NEVER_MS);
   const first = own.next(nothing);
@@ -22,7 +22,7 @@ arrivals('a notification wakes every waiter, including one that started later', 
   await within(5000, 'a wait that ends after a wake-up', third);
 });
 
-arrivals('does not wait if the first check finds new entries', async () => {
+logClient('does not wait if the first check finds new entries', async () => {
   const own = new Arrivals(new ViewTable(allocateViewTable(1)), NEVER_MS);
   await within(
     5000,
@@ -31,12 +31,12 @@ arrivals('does not wait if the first check finds new entries', async () => {
   );
 });
 
-arrivals('ends a wait without a notification, in case the writer has died', async () => {
+logClient('ends a wait without a notification, in case the writer has died', async () => {
   const own = new Arrivals(new ViewTable(allocateViewTable(1)));
   await within(5000, 'the wait', own.next(nothing));
 });
 
-arrivals('rejects a wait when its signal is aborted', async () => {
+logClient('rejects a wait when its signal is aborted', async () => {
   const own = new Arrivals(new ViewTable(allocateViewTable(1)), NEVER_MS);
   const abort = new AbortController();
   const wait = own.next(nothing, abort.signal);
@@ -52,4 +52,4 @@ arrivals('rejects a wait when its signal is aborted', async () => {
   assert.is(code, 'ERR_ABORTED');
 });
 
-arrivals.run();
+logClient.run();

@@ -1,7 +1,7 @@
 /**
  * What close() does for a log on disk. Changes with `durability: 'later'` are acknowledged before they are
  * durable, so close() either waits until the durable mark has reached the tail, or rejects. A shared store
- * uses only flushBeforeDetach(); its owner closes it in runtime/backends/shared-backend.ts.
+ * is closed in shared-backend.ts, with some of these steps.
  */
 
 import type { LogMemory } from '../../actors/log-memory.ts';
@@ -10,10 +10,14 @@ import { Counter } from '../../actors/thread-counters.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
-import { unflushedChangesError } from './disk-error.ts';
-import { untilDurableOrRejected } from './durable-results.ts';
-import type { LogAccess } from './log-access.ts';
-import type { MailboxLink } from './mailbox-link.ts';
+import { unflushedChangesError } from '../log/disk-error.ts';
+import { untilDurableOrRejected } from '../log/durable-results.ts';
+import type { LogAccess } from '../log/log-access.ts';
+import type { MailboxLink } from '../log/mailbox-link.ts';
+import type { Procedure } from '../log/procedure.ts';
+import type { Views } from '../objects/views.ts';
+import { repair } from '../recovery/repair.ts';
+import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
 
 /**
  * Waits until the changes of an attached thread are durable, before the thread detaches. Does not reject: it
@@ -57,4 +61,45 @@ export function rejectAppendsAndCheckFlushed(client: LogAccess): void {
   if (sequencer.durableMark() < client.tail() || reason === STORE_REPLACED) {
     throw unflushedChangesError(reason);
   }
+}
+
+/**
+ * An extra checkpoint delays close(), so it is written only if it replaces at least this many times its own
+ * size, and at least GARBAGE_BYTES_MIN.
+ */
+const GARBAGE_PER_COST = 8;
+const GARBAGE_BYTES_MIN = 256 * 1024;
+/**
+ * The minimum number of new positions for which close() checkpoints the stream state. With fewer, scanning
+ * them at the next open is faster than syncing a checkpoint. checkpointStreams() has the other conditions.
+ */
+const STREAM_POSITIONS_MIN = 512;
+
+/**
+ * Starts the final checkpoints, so that the next open has little to read. close() waits for them like any
+ * operation, and ignores their failure.
+ */
+export function prepareNextOpen({ client, compaction, hosted, largeViews, link }: Views): void {
+  const { sequencer } = client.memory;
+  // Write nothing if the disk rejects writes, or if this process has appended nothing.
+  if (sequencer.rejectReason() !== 0 || client.memory.counters.sum().appends === 0) return;
+  function* prepare(): Procedure<void> {
+    // The owner of a pool may have opened none of the objects that its threads have written.
+    if (hosted.byId.size > 0 || largeViews.areStatesLarge)
+      yield* compaction.runAtClose(GARBAGE_PER_COST, GARBAGE_BYTES_MIN);
+    yield* checkpointStreams(client, STREAM_POSITIONS_MIN);
+  }
+  link.run(prepare()).catch(() => {});
+}
+
+/**
+ * If some positions are not durable yet, completes any reconfiguration that is due or in progress. The
+ * journal has to fill the holes below the tail when it stops, and cannot do that in a sealed log. If the
+ * repair fails, rejectAppendsAndCheckFlushed() reports the loss.
+ */
+export async function repairBeforeClosing(link: MailboxLink): Promise<void> {
+  const { client } = link;
+  const { sequencer } = client.memory;
+  if (sequencer.durableMark() >= client.tail()) return;
+  await link.run(repair(client)).catch(() => {});
 }
