@@ -63,15 +63,13 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // Lock a directory, and identify its holder.
   'runtime/store/directory-holder.ts',
   'runtime/store/directory-lock.ts',
-  'runtime/store/folder-lock.ts',
   'runtime/store/migration-lock.ts',
   'runtime/store/side-files.ts',
   'runtime/store/store-lock.ts',
   'runtime/store/system-lock.ts',
-  'runtime/store/wait-for-directory.ts',
   // Injects the real clock, randomness and storage into the runtime.
   'runtime/open.ts',
-  'runtime/log/closing.ts',
+  'runtime/backends/closing.ts',
   'runtime/testing/in-thread-log.ts',
   // Stores a journal in files.
   'runtime/store/disk-folder.ts',
@@ -81,11 +79,10 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/store/store-directory.ts',
   // Open, watch and list the files of a shared store. The protocol reaches them through StoreAccess.
   'runtime/store/process-files.ts',
-  'runtime/processes/other-process.ts',
   'runtime/processes/process-watch.ts',
   'runtime/processes/shared-store.ts',
   'runtime/processes/store-access.ts',
-  'runtime/processes/store-watcher.ts',
+  'runtime/processes/shared-file-client.ts',
   // Create, copy and damage real stores, for tests.
   'tango-objects/testing/processes/interrupt-write.ts',
   'tango-objects/testing/processes/shared-directory.ts',

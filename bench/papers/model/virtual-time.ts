@@ -2,7 +2,7 @@
  * A discrete-event simulation: a virtual clock, and stations that serve one job at a time, such as a
  * processor or one direction of a link.
  */
-import { EventQueue } from '../../../actors/simulation/event-queue.ts';
+import { EventQueue } from '../../../actors/event-queue.ts';
 
 export class VirtualTime {
   readonly #queue = new EventQueue<() => void>();

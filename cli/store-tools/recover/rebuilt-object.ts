@@ -9,7 +9,7 @@ import type { DirectoryEntry } from '../../../runtime/objects/hosting/directory.
 import { isDrop, type ObjectId } from '../../../runtime/objects/records/record.ts';
 import { encodeKey } from '../../../runtime/objects/values/object-key.ts';
 import { decodeValue } from '../../../runtime/objects/values/value-codec.ts';
-import { tableBytesMin } from '../../../runtime/options/table-threshold.ts';
+import { tableBytesMin } from '../../../runtime/options/open-options.ts';
 import { BUILT_IN_CLASSES } from '../../../tango-objects/built-in-types.ts';
 import { DELETE, SET, SET_IF_ABSENT, SET_UNTIL } from '../../../tango-objects/map/map-operation.ts';
 import { unlessInvalid } from './partial-state.ts';

@@ -9,7 +9,7 @@
  * no step inside apply() or a transaction function, but changes are applied between any two steps. A step
  * should take well under a millisecond.
  *
- * Tests lower the threshold with TANGOLOG_TEST_TABLE_BYTES (see runtime/options/table-threshold.ts).
+ * Tests lower the threshold with TANGOLOG_TEST_TABLE_BYTES (see runtime/options/open-options.ts).
  */
 
 import type { LogReference } from '../records/log-reference.ts';

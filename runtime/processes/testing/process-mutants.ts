@@ -5,7 +5,7 @@ const FOLLOWER = 'runtime/processes/store-follower';
 const MEMBER = 'runtime/processes/store-member';
 const CURSOR = 'runtime/store/batch-cursor';
 const RECOVERY = 'runtime/store/store-scanner';
-const OTHER = 'runtime/processes/other-process';
+const OTHER = 'runtime/processes/process-watch';
 const REGRESSIONS = 'runtime/processes/testing/simulation/regressions';
 const DAMAGED = /the store is damaged/;
 const GRANT = 'const granted = sequencer.grantNext(streams, streams.length, this.#grantedHeaders);';
@@ -163,7 +163,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a failed sync is not recorded for the other processes',
-    file: 'runtime/processes/store-health',
+    file: 'runtime/processes/store-writer',
     edits: [['writeMark(file, Mark.FAILED_SYNCS,', 'void (file, Mark.FAILED_SYNCS,']],
     seenBy: [REGRESSIONS, /the lost entry is not durable/],
   },
