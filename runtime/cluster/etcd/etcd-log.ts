@@ -222,6 +222,10 @@ class EtcdLog implements ClusterLog {
   }
 }
 
+function rethrow(error: unknown): never {
+  throw error instanceof EtcdFailure ? error.toTangoError() : error;
+}
+
 /**
  * Coalesces concurrent reads. Calls that arrive while a read is in flight share the next read, because the
  * read in flight may miss changes that preceded those calls.
