@@ -18,7 +18,10 @@ import type { ObjectId } from './records/record.ts';
 const COMPARED_BYTES_MAX = 64 * 1024;
 /** How many marks are remembered. A checkpoint that completes does so soon after its mark. */
 const MARKS_MAX = 4;
-/** How many bytes are encoded while the mark is played. The remaining views are encoded in the background. */
+/**
+ * How many bytes are encoded while the mark is played. The remaining views are encoded in the background, so
+ * that a mark never blocks a thread for long, which counted-work.test.ts checks.
+ */
 const IMMEDIATE_BYTES = 64 * 1024;
 /** The fixed cost of encoding one state, expressed in bytes. */
 const STATE_COST_BYTES = 512;
@@ -103,10 +106,11 @@ export class ViewDigests {
     const isComparable = theirs !== NO_DIGEST && theirs !== TABLE_DIGEST;
     if (hosted === undefined || !isComparable || ours === theirs) return;
     const { name, player } = hosted;
-    const text = "the view differs from another thread's view: apply() is not deterministic";
+    const text = "the view differs from another thread's view";
     const where = `object=${name}, position=${covered}, thread=${this.#link.thread}`;
+    const remedy = 'make apply() deterministic';
     const details = { object: name, position: covered };
-    player.fail(new TangoError('ERR_CORRUPT', `${text}: ${where}`, details));
+    player.fail(new TangoError('ERR_CORRUPT', `${text}: ${where}; ${remedy}`, details));
   }
 
   /**

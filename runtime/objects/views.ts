@@ -3,19 +3,21 @@
  * the components that change them.
  */
 
+import { isPromise } from 'node:util/types';
 import { DIRECTORY_ID } from './base/checkpoint-index.ts';
 import {
   inTransactionError,
   type ObjectBinding,
   type ObjectPlayer,
 } from './base/object-binding.ts';
+import type { ObjectTime } from './base/object-time.ts';
 import { checkName, type ObjectType } from './base/object-type.ts';
 import type { PlaybackListener } from './base/playback-listener.ts';
 import { running } from './base/running.ts';
 import { CallQueue } from './changes/call-queue.ts';
 import { FastPath } from './changes/fast-path.ts';
 import { Outbox } from './changes/outbox.ts';
-import { PlainChanges } from './changes/plain-changes.ts';
+import { type PlainChange, PlainChanges } from './changes/plain-changes.ts';
 import { Timekeeper } from './changes/timekeeper.ts';
 import { Transactions } from './changes/transactions.ts';
 import { Checkpointer } from './checkpoints/checkpointer.ts';
@@ -23,18 +25,25 @@ import { Compaction } from './checkpoints/compaction.ts';
 import { DataQuota } from './checkpoints/data-quota.ts';
 import { LargeViews } from './checkpoints/large-views.ts';
 import { Directory } from './hosting/directory.ts';
-import { HostedObjects, type ObjectEntry, type Opener } from './hosting/hosted-objects.ts';
+import {
+  HostedObjects,
+  type ObjectEntry,
+  ObjectOpener,
+  type Opener,
+} from './hosting/hosted-objects.ts';
 import { ConsumerShare } from './playback/consumer-share.ts';
 import { Holds } from './playback/holds.ts';
 import { Playback } from './playback/playback.ts';
 import { Priority } from './playback/priority.ts';
 import type { ViewsLink } from './playback/thread-context.ts';
-import { untilFound } from './playback/until-found.ts';
 import { isTrimmedError } from './records/entry-loader.ts';
 import {
+  abortedError,
+  beginWait,
   checkPosition,
   commitIn,
   durabilityIn,
+  invalid,
   type LogClient,
   type OpenState,
   type Position,
@@ -43,7 +52,7 @@ import {
   unwrittenError,
 } from './records/log.ts';
 import { type LogReference, ReferenceReader } from './records/log-reference.ts';
-import { isOfCheckpoint, type ObjectId, streamOf, type Update } from './records/record.ts';
+import { isOfCheckpoint, streamOf, type Update } from './records/record.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { encodeKey } from './values/object-key.ts';
 import { ViewDigests } from './view-digests.ts';
@@ -59,59 +68,91 @@ export interface ViewsOptions {
 
 export class Views {
   readonly client: LogClient;
-  readonly priority: Priority;
-  readonly session: Sessions['own'];
-  readonly quota: DataQuota;
-  readonly calls: CallQueue;
   readonly link: ViewsLink;
   readonly openState: OpenState;
   readonly listener: PlaybackListener;
   readonly playback: Playback;
-  readonly outbox: Outbox;
-  readonly sessions: Sessions;
   readonly holds: Holds;
+  readonly priority: Priority;
+  readonly sessions: Sessions;
+  readonly #references: ReferenceReader;
   readonly directory: Directory;
-  readonly transactions: Transactions;
-  readonly #time: Timekeeper;
-  readonly #plain: PlainChanges;
-  readonly fastPath: FastPath;
+  readonly hosted: HostedObjects;
+  readonly #digests: ViewDigests;
   readonly checkpointer: Checkpointer;
   readonly largeViews: LargeViews;
   readonly compaction: Compaction;
-  readonly #digests: ViewDigests;
-  readonly hosted: HostedObjects;
-  readonly #references: ReferenceReader;
+  readonly fastPath: FastPath;
+  readonly outbox: Outbox;
+  readonly calls: CallQueue;
+  readonly #plain: PlainChanges;
+  readonly transactions: Transactions;
+  readonly #opener: ObjectOpener;
+  readonly #time: Timekeeper;
 
+  /**
+   * Builds the components from the bottom up: each one receives only components that were built before it.
+   * Whatever has to reach a later component, such as the events of playback, calls a method of this class.
+   */
   constructor({ link, openState, compactAt, types }: ViewsOptions) {
     const { client } = link;
+    const { run, play, follow, sync, syncStore, learnDrops, afterChange, compactSoon } = this;
     this.client = client;
     this.link = link;
     this.openState = openState;
-    this.holds = new Holds(client.memory.views, link.thread);
-    this.sessions = new Sessions(client, link.thread, this.follow);
-    this.session = this.sessions.own;
-    this.listener = this.#listener(link);
-    this.playback = new Playback(client, this.listener);
-    this.#references = new ReferenceReader(this.playback.loader);
-    this.priority = new Priority(client, this.playback);
-    this.hosted = new HostedObjects(this, types);
-    this.#digests = new ViewDigests(link, this.playback, this.hosted.byId);
-    this.checkpointer = new Checkpointer(this);
-    this.largeViews = new LargeViews(this);
-    this.compaction = new Compaction(this, compactAt);
-    this.quota = new DataQuota(this);
-    this.fastPath = new FastPath(this);
-    link.onIdle = () => this.fastPath.invalidate();
-    this.outbox = new Outbox(this);
-    this.calls = new CallQueue(link, this.outbox);
-    this.#plain = new PlainChanges(this);
-    this.transactions = new Transactions(this);
-    this.#time = new Timekeeper(this);
-    const entry = { id: DIRECTORY_ID, name: 'the directory', options: undefined };
-    this.directory = new Directory(
-      this.bind(entry, (player) => this.playback.host(DIRECTORY_ID, player)),
-      { dropped: this.#dropped.bind(this), renamed: this.hosted.renamed.bind(this.hosted) },
-    );
+
+    // 1. Reading the log.
+    this.listener = this.#listener();
+    const playback = (this.playback = new Playback(client, this.listener));
+    const holds = (this.holds = new Holds(client.memory.views, link.thread));
+    const priority = (this.priority = new Priority(client, playback));
+    const sessions = (this.sessions = new Sessions(client, link.thread, follow));
+    this.#references = new ReferenceReader(playback.loader);
+    const thread = { client, link, openState, playback };
+
+    // 2. The names of all objects, and the views of the open objects.
+    const directory = (this.directory = this.#openDirectory());
+    const hosted = (this.hosted = new HostedObjects({ ...thread, directory, sessions }, types));
+    this.#digests = new ViewDigests(link, playback, hosted.byId);
+
+    // 3. Checkpoints, and the limits on space.
+    const lowestHold = (): Position => holds.lowestOfAll(client.memory.threads);
+    const states = { client, link, playback, holds, lowestHold, directory, hosted };
+    const checkpointer = (this.checkpointer = new Checkpointer(states));
+    const largeViews = (this.largeViews = new LargeViews(states));
+    const compaction = new Compaction({ ...states, checkpointer, largeViews }, compactAt);
+    this.compaction = compaction;
+    const now = (): number => this.#time.now();
+    const quota = new DataQuota({ client, playback, hosted, checkpointer, compaction, now });
+
+    // 4. Appending entries.
+    const session = sessions.own;
+    const conditions = { session, priority, directory, compaction, quota };
+    const fastPath = (this.fastPath = new FastPath({ ...thread, ...conditions, compactSoon }));
+    link.onIdle = () => fastPath.invalidate();
+    const outbox = new Outbox({ client, playback, holds, priority, session, quota, fastPath });
+    this.outbox = outbox;
+    const calls = (this.calls = new CallQueue(link, outbox));
+
+    // 5. The calls of the application: changes, transactions, and opening objects.
+    const changes = { ...thread, session, fastPath, outbox, calls, afterChange };
+    this.#plain = new PlainChanges({ ...changes, syncStore, learnDrops });
+    const transactions = new Transactions({ ...changes, holds, priority, directory });
+    this.transactions = transactions;
+    const objects = { directory, hosted, sessions, transactions };
+    const space = { checkpointer, largeViews, compaction, quota };
+    const bind: Views['bind'] = (entry, host) => this.bind(entry, host);
+    const opener = new ObjectOpener({ ...thread, ...objects, ...space, priority, run, sync, bind });
+    this.#opener = opener;
+    this.#time = new Timekeeper({
+      ...thread,
+      hosted,
+      opener,
+      transactions,
+      play,
+      follow,
+      syncStore,
+    });
   }
 
   /** The position of all views of this thread. Every entry below it has been played, and no other entry. */
@@ -120,7 +161,7 @@ export class Views {
   }
 
   get isOpening(): boolean {
-    return this.hosted.isOpening;
+    return this.#opener.isOpening;
   }
 
   /**
@@ -137,7 +178,7 @@ export class Views {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.transactions.isInBody)
       throw inTransactionError('tango.object(), or another call that opens an object,');
-    return this.hosted.open(type, name, options, opener);
+    return this.#opener.open(type, name, options, opener);
   }
 
   /** Brings all views up to date with every call that has completed. Resolves to their position. */
@@ -147,6 +188,7 @@ export class Views {
     return this.run(gateway.sync()).then(this.follow);
   };
 
+  /** Plays the log to its tail without blocking. Unlike sync(), it does not ask etcd for new entries. */
   readonly follow = async (): Promise<Position> => {
     this.openState.check();
     const { gateway, sharedStore } = this.client;
@@ -160,7 +202,7 @@ export class Views {
   maintain(): void {
     this.#time.maintain();
     // The first trim after a restart reads earlier checkpoints from the file. It must not delay the start.
-    if (this.hosted.isOpeningFirst) return;
+    if (this.#opener.isOpeningFirst) return;
     this.compaction.maintain();
     this.compactSoon();
   }
@@ -173,11 +215,31 @@ export class Views {
 
   #until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     if (this.transactions.isInBody) throw inTransactionError('until()');
-    const { client } = this;
-    const hasNewEntries = (): boolean => !client.isTail(this.position);
-    const next = (): Promise<void> =>
-      client.arrivals.next(hasNewEntries, signal, this.playback.wakeMask);
-    return untilFound(read, signal, { sync: this.follow, next });
+    return this.#poll(read, signal);
+  }
+
+  /** Calls `read` on up-to-date views whenever the log has new entries, until it returns a value. */
+  async #poll<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
+    const { client, playback } = this;
+    const hasNewEntries = (): boolean => !client.isTail(playback.position);
+    let endWait: (() => void) | undefined;
+    try {
+      for (;;) {
+        if (signal?.aborted) throw abortedError(signal);
+        await this.follow();
+        const found = read();
+        // A promise would count as a result at once, whatever it resolves to.
+        if (isPromise(found)) {
+          found.catch(() => {});
+          throw invalid('read', read, 'a synchronous function');
+        }
+        if (found !== undefined) return found;
+        endWait ??= beginWait(signal);
+        await client.arrivals.next(hasNewEntries, signal, playback.wakeMask);
+      }
+    } finally {
+      endWait?.();
+    }
   }
 
   /** Sends this thread's queued changes and ends its session. Call it BEFORE the log is closed. */
@@ -212,7 +274,8 @@ export class Views {
     await this.run(this.compaction.history.forget(position));
   }
 
-  #listener({ client }: ViewsLink): PlaybackListener {
+  #listener(): PlaybackListener {
+    const { client } = this;
     return {
       played: (batch, outcomes) => {
         if (batch.writer === client.incarnation) this.outbox.played(batch, outcomes);
@@ -244,27 +307,53 @@ export class Views {
     this.link.kick();
   }
 
-  readonly now = (): number => this.#time.now();
+  #openDirectory(): Directory {
+    const entry = { id: DIRECTORY_ID, name: 'the directory', options: undefined };
+    const host = (player: ObjectPlayer): void => this.playback.host(DIRECTORY_ID, player);
+    return new Directory(this.#bindingOf(entry, host, undefined), {
+      dropped: (object, name) => {
+        this.client.memory.views.raiseDrops(this.directory.drops);
+        this.hosted.dropped(object, name);
+        this.largeViews.onDropped(object);
+      },
+      renamed: (object, name) => this.hosted.renamed(object, name),
+    });
+  }
 
-  readonly lowestHold = (): Position => this.holds.lowestOfAll(this.client.memory.threads);
+  /** Connects a new object to this thread. `host` is called with the object's view. */
+  readonly bind = (entry: ObjectEntry, host: (player: ObjectPlayer) => void): ObjectBinding =>
+    this.#bindingOf(entry, host, this.#time);
 
-  readonly nameOf = (object: ObjectId): string => this.directory.objectOf(object)?.name ?? '';
-
-  readonly bind = (
+  #bindingOf(
     { id, name, options }: ObjectEntry,
     host: (player: ObjectPlayer) => void,
-  ): ObjectBinding => {
+    time: ObjectTime | undefined,
+  ): ObjectBinding {
+    const { client, playback, priority, play } = this;
     /** Set by bind(), which the object calls in its constructor. */
     let boundPlayer = undefined as unknown as ObjectPlayer;
     let durableResults = this.link.durableResultsFor(durabilityIn(options));
     const whenDurable = <T>(result: Promise<T>): Promise<T> =>
       durableResults?.whenDurable(result) ?? result;
+    const changeOf = (
+      update: Update,
+      asksResult: boolean,
+      generation: number | undefined,
+      operation: unknown,
+    ): PlainChange => ({
+      player: boundPlayer,
+      update,
+      asksResult,
+      generation,
+      operation,
+      durableResults,
+    });
     return {
       id,
       name,
       options,
       sessions: this.sessions,
-      time: this.#time,
+      time,
       bind: (player) => host((boundPlayer = player)),
       read: (key) => {
         const { current } = this.transactions;
@@ -275,23 +364,9 @@ export class Views {
       isInBody: () => running.length > 0 && this.transactions.isInBody,
       learnDrops: this.learnDrops,
       change: (update, asksResult, generation, operation) =>
-        this.#plain.change({
-          player: boundPlayer,
-          update,
-          asksResult,
-          generation,
-          operation,
-          durableResults,
-        }),
+        this.#plain.change(changeOf(update, asksResult, generation, operation)),
       changeSync: (update, asksResult, generation, operation) => {
-        const change = {
-          player: boundPlayer,
-          update,
-          asksResult,
-          generation,
-          operation,
-          durableResults,
-        };
+        const change = changeOf(update, asksResult, generation, operation);
         const isInBody = running.length > 0 && this.transactions.isInBody;
         return isInBody ? this.transactions.buffer(change) : this.#plain.changeSync(change);
       },
@@ -314,9 +389,9 @@ export class Views {
       inTurns: (result) => this.link.timeSliced(result),
       syncCluster: this.client.memory.capabilities.isRemote ? this.sync : undefined,
       sendNow: () => this.#sendNow(),
-      consumer: new ConsumerShare(this, streamOf(id)),
+      consumer: new ConsumerShare({ client, playback, priority, play }, streamOf(id)),
     };
-  };
+  }
 
   #sendNow(): void {
     const { client, openState, playback, transactions } = this;
@@ -347,12 +422,7 @@ export class Views {
     }
   };
 
-  #dropped(object: ObjectId, name: string): void {
-    this.client.memory.views.raiseDrops(this.directory.drops);
-    this.hosted.dropped(object, name);
-    this.largeViews.onDropped(object);
-  }
-
+  /** Plays the log to its tail if another thread has dropped an object. */
   readonly learnDrops = (): void => {
     const { views, storeProgress } = this.client.memory;
     const mayMissDrops = (storeProgress?.directoryEnd() ?? 0) > this.playback.position;
@@ -379,24 +449,14 @@ export class Views {
     const { client } = this;
     const { mayBePending } = this.#plain;
     if (mayBePending && !client.memory.capabilities.isRemote && !client.isMigrating)
-      this.#drainForRead();
+      this.#plain.drain(true);
     // A thread that only reads may never return to its event loop.
     if (this.largeViews.running > 0) this.link.work();
     if (client.sharedStore !== undefined) this.syncStore();
     if (!client.isTail(this.playback.position)) this.play();
   }
 
-  #drainForRead(): void {
-    const { sharedStore } = this.client;
-    if (sharedStore === undefined) return this.#plain.drain();
-    sharedStore.waitingReads++;
-    try {
-      this.#plain.drain();
-    } finally {
-      sharedStore.waitingReads--;
-    }
-  }
-
+  /** Plays the log to its tail, and blocks until that is done. It does not read a shared store's file. */
   readonly play = (): void => {
     const tail = this.client.tail();
     if (tail <= this.playback.position || this.playback.tryPlayTo(tail)) return;
@@ -407,12 +467,12 @@ export class Views {
    * Starts a compaction if one is due. It continues in the background, because this thread may make no
    * further call while other threads wait for the checkpoint.
    */
-  compactSoon(): void {
+  readonly compactSoon = (): void => {
     if (!this.compaction.isDue() || !this.openState.isOpen) return;
     this.fastPath.invalidate();
     // A failed compaction is retried when the log has grown.
     this.link.run(this.compaction.run()).catch(() => {});
-  }
+  };
 
   /**
    * Does the housekeeping that follows a change. A blocking call also advances a compaction in progress,

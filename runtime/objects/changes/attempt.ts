@@ -10,13 +10,25 @@
  * (playback/holds.ts) on its snapshot for exactly as long as it is pending.
  */
 
+import { AsyncResource } from 'node:async_hooks';
 import type { Holds } from '../playback/holds.ts';
-import { Deferred, type Position } from '../records/log.ts';
+import { type Completion, Deferred, type DurableResults, type Position } from '../records/log.ts';
 import { type Commit, recordBytes } from '../records/record.ts';
 import type { Change, ChangeCompletion, Outcome } from './change-queue.ts';
-import type { Outbox } from './outbox.ts';
+import type { CheckedTransact } from './transact-options.ts';
+import type { Transaction } from './transaction.ts';
 
-export type AttemptStatus = 'pending' | 'succeeded' | 'failed' | 'conflicted' | 'trimmed';
+/** A call of `transact` or `transactSync`. It may need several attempts. */
+export interface TransactionCall<T> {
+  body: () => T;
+  readonly checked: CheckedTransact;
+  /** The session generation at the time of the call, however much later the function runs. */
+  readonly generation: number;
+  /** Delays the result until it is durable, if the last attempt has to wait for the disk. */
+  durableResults: DurableResults | undefined;
+}
+
+type AttemptStatus = 'pending' | 'succeeded' | 'failed' | 'conflicted' | 'trimmed';
 
 export class Attempt<T> implements ChangeCompletion {
   status: AttemptStatus = 'pending';
@@ -26,12 +38,15 @@ export class Attempt<T> implements ChangeCompletion {
   record: Commit | undefined;
   /** The reason why the attempt failed. */
   error: unknown;
+  readonly transaction: Transaction;
   readonly #holds: Holds;
   readonly #snapshot: Position;
   #ended: Deferred<void> | undefined;
 
   /** Create the attempt BEFORE the transaction function runs. */
-  constructor(holds: Holds, snapshot: Position) {
+  constructor(holds: Holds, transaction: Transaction) {
+    const { snapshot } = transaction;
+    this.transaction = transaction;
     this.#holds = holds;
     this.#snapshot = snapshot;
     holds.hold(snapshot);
@@ -45,36 +60,17 @@ export class Attempt<T> implements ChangeCompletion {
   }
 
   /**
-   * Commits on the fast path, at the position of the snapshot. No entry can conflict with a commit there, so
-   * the reads are left out, and a single change becomes an UPDATE record (protocol.md#commit). Returns false
-   * if nothing was appended, usually because another entry has that position.
+   * Returns the change that commits this attempt at the position of its snapshot. No entry can conflict with
+   * a commit there, so the reads are left out, and a single change becomes an UPDATE record
+   * (protocol.md#commit). For the gain, see `tangolog bench plain-loops`, row "transaction".
    */
-  tryCommitAtSnapshot(outbox: Outbox, generation: number): boolean {
-    const change = this.changeAtSnapshot(generation);
-    return change !== undefined && outbox.trySend(change, this.#snapshot);
-  }
-
-  /** Returns the change that commits this attempt at the position of the snapshot, if there is a record. */
-  changeAtSnapshot(generation: number): Change | undefined {
-    if (this.record === undefined) return undefined;
-    const { kind, snapshot, updates } = this.record;
+  changeAtSnapshot({ kind, snapshot, updates }: Commit, generation: number): Change {
     const record = updates.length === 1 ? updates[0] : { kind, snapshot, reads: [], updates };
     const bytes = recordBytes(record);
     return { record, bytes, asksOutcome: false, completion: this, index: 0, generation };
   }
 
-  /** Submits the commit record, if there is one, with its reads. The outbox then ends the attempt. */
-  commit(outbox: Outbox, generation: number): void {
-    const { record } = this;
-    try {
-      // A commit without reads cannot conflict, so there is no need to wait for its outcome.
-      if (record !== undefined) outbox.submit(record, record.reads.length > 0, this, generation);
-    } catch (error) {
-      this.failed(error);
-    }
-  }
-
-  /** Returns a `Deferred` that is settled when this attempt, which must be pending, has ended. */
+  /** Returns a `Deferred` that is settled when this pending attempt ends. */
   whenEnded(): Deferred<void> {
     this.#ended ??= new Deferred();
     return this.#ended;
@@ -104,4 +100,25 @@ export class Attempt<T> implements ChangeCompletion {
     this.#holds.release(this.#snapshot);
     this.#ended?.done();
   }
+}
+
+export function callOf<T>(
+  body: () => T,
+  checked: CheckedTransact,
+  generation: number,
+): TransactionCall<T> {
+  return { body, checked, generation, durableResults: undefined };
+}
+
+/** Makes the transaction function run in the current async context, whichever call runs it later. */
+export function saveAsyncContext<T>(call: TransactionCall<T>): void {
+  const { body } = call;
+  const scope = new AsyncResource('TangoTransaction');
+  call.body = () => scope.runInAsyncScope(body);
+}
+
+/** Wraps `caller` so that it is completed only when the last attempt is as durable as it has to be. */
+export function whenDurable<T>(call: TransactionCall<T>, caller: Completion<T>): Completion<T> {
+  const delayed = (): Completion<T> => call.durableResults?.wrap(caller) ?? caller;
+  return { done: (value) => delayed().done(value), failed: (error) => delayed().failed(error) };
 }

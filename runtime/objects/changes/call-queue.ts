@@ -60,10 +60,13 @@ export class CallQueue extends Queue<Item> {
    * Blocks until all earlier calls have taken effect. Does nothing if the caller could not wait for them:
    * within a call that this queue is running, or in object code that runs during a flight, such as
    * checkpoint(). Such code sees the view as it is.
+   * @param isRead Whether a read is waiting, which then counts in SharedStoreCalls.waitingReads.
    */
-  drain(): void {
+  drain(isRead = false): void {
     if (this.#isDraining || this.#isResuming || this.#link.client.flight.isOnStack) return;
+    const sharedStore = isRead ? this.#link.client.sharedStore : undefined;
     this.#isDraining = true;
+    if (sharedStore) sharedStore.waitingReads++;
     try {
       for (;;) {
         this.#resume();
@@ -73,6 +76,7 @@ export class CallQueue extends Queue<Item> {
       if (!this.#outbox.isIdle) this.#link.drive(() => this.#outbox.isIdle);
     } finally {
       this.#isDraining = false;
+      if (sharedStore) sharedStore.waitingReads--;
     }
   }
 

@@ -10,6 +10,8 @@
  * increments the shared notice count (ThreadTable.notice), or calls invalidate() if only its own fast path is
  * affected. The conditions are checked again only after that, or when the thread has appended enough for a
  * compaction to be due. While the fast path is closed, the outbox uses its slow path.
+ *
+ * For the gain, see `tangolog bench plain-loops`, row "setSync".
  */
 
 import { APPENDED_BYTES, APPENDS } from '../../../actors/thread-counters.ts';
@@ -17,7 +19,8 @@ import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { Compaction } from '../checkpoints/compaction.ts';
 import type { DataQuota } from '../checkpoints/data-quota.ts';
-import type { ThreadContext } from '../playback/thread-context.ts';
+import type { Priority } from '../playback/priority.ts';
+import type { ThreadBasics } from '../playback/thread-context.ts';
 import type { Position } from '../records/log.ts';
 import { encodeBatch } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
@@ -28,7 +31,8 @@ const BYTES_MAX = 64 * 1024;
 /** Compares unequal to every notice count. */
 const INVALID = Number.NaN;
 
-export interface FastPathContext extends ThreadContext {
+export interface FastPathContext extends ThreadBasics {
+  readonly priority: Pick<Priority, 'mustYield' | 'streams'>;
   readonly session: Pick<OwnSession, 'term' | 'isOver'>;
   readonly directory: { readonly drops: number };
   readonly compaction: Pick<Compaction, 'isBusy' | 'checksAgainAt'>;

@@ -100,7 +100,7 @@ export class Outbox {
     const bytes = recordBytes(record);
     if (bytes <= this.bytesMax) return bytes;
     const text = `a change may have at most ${this.bytesMax} bytes: bytes=${bytes}`;
-    throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
+    throw new TangoError('ERR_ENTRY_TOO_LARGE', `${text}; store the value in several parts`);
   }
 
   /** Queues a change, which the next send() appends. Its size must have passed checkSize(). */

@@ -5,32 +5,44 @@
  * A change that appears to be a no-op, such as the deletion of a missing key, goes into the call queue
  * instead, unless it can share an entry with changes that are already queued. When the calls before it have
  * taken effect it is checked again, and it is appended only if it has an effect by then.
+ * ObjectChange.operation promises that such a change is normally not appended.
  */
 
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { resultOf } from '../base/playback-listener.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
-import type { ThreadContext } from '../playback/thread-context.ts';
-import { Deferred, type DurableResults, hasOwnSlice, type StreamId } from '../records/log.ts';
+import type { ThreadBasics } from '../playback/thread-context.ts';
+import {
+  Deferred,
+  type DurableResults,
+  hasOwnSlice,
+  isDiskFullError,
+  type OpenState,
+  type StreamId,
+} from '../records/log.ts';
 import { recordBytes, streamOf, type Update } from '../records/record.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { CallQueue } from './call-queue.ts';
 import type { ChangeCompletion, Outcome } from './change-queue.ts';
 import type { FastPath } from './fast-path.ts';
 import type { Outbox } from './outbox.ts';
-import { TickPromises } from './tick-promises.ts';
 
-export interface ChangeContext extends ThreadContext {
+/** What both plain changes and transactions need. */
+export interface ChangeContext extends ThreadBasics {
   readonly calls: CallQueue;
   readonly outbox: Outbox;
   readonly fastPath: Pick<FastPath, 'isOpen' | 'tryOpen'>;
   readonly session: Pick<OwnSession, 'term' | 'isOver'>;
-  nameOf(object: number): string;
-  /** Plays the log to its tail if another thread has dropped an object. */
-  learnDrops(): void;
   /** Does the housekeeping that follows a change, such as starting a checkpoint that is due. */
   afterChange(isBlocking: boolean): void;
+}
+
+interface PlainContext extends ChangeContext {
+  /** See MailboxLink.syncStore(). */
+  syncStore(): void;
+  /** Plays the log to its tail if another thread has dropped an object. */
+  learnDrops(): void;
 }
 
 export interface PlainChange {
@@ -53,14 +65,14 @@ const IGNORED: ChangeCompletion = { done: () => {}, failed: () => {} };
 export class PlainChanges {
   /** False if all calls of this thread are known to have taken effect. Most reads check only this flag. */
   mayBePending = false;
-  readonly #context: ChangeContext;
+  readonly #context: PlainContext;
   #isFlushScheduled = false;
   /** Set if flush() is scheduled for the next tick. Resolves in the time slice of the changes' callers. */
   #nextSlice: Promise<void> | undefined;
   /** The promises of the changes that the next flush() sends. */
   #promises: TickPromises | undefined;
 
-  constructor(context: ChangeContext) {
+  constructor(context: PlainContext) {
     this.#context = context;
   }
 
@@ -156,11 +168,11 @@ export class PlainChanges {
     this.#context.link.kick();
   };
 
-  /** Blocks until all earlier calls of this thread have taken effect. */
-  drain(): void {
+  /** Blocks until all earlier calls of this thread have taken effect. See CallQueue.drain(). */
+  drain(isRead = false): void {
     const { calls } = this.#context;
     this.flush();
-    calls.drain();
+    calls.drain(isRead);
     this.mayBePending = calls.isPending;
   }
 
@@ -205,7 +217,9 @@ export class PlainChanges {
     openState.check();
     // apply() runs in every thread, possibly more than once, so it may change nothing but its own view.
     if (playback.isApplying) {
-      throw new TangoError('ERR_UNSUPPORTED', 'apply() must not change an object through the log');
+      const text =
+        'apply() cannot change an object through the log; make the change in another method';
+      throw new TangoError('ERR_UNSUPPORTED', text);
     }
     learnDrops();
     const failure = player.failure();
@@ -257,4 +271,91 @@ export class PlainChanges {
     if (!outcome.isSettled()) yield outcome;
     return outcome.take();
   }
+}
+
+/** Limits the group so that it rarely spans entries, since a later entry may have to wait for space. */
+const CHANGES_MAX = 128;
+
+/**
+ * The promises of a group of changes made in one event-loop tick. The changes share one underlying promise,
+ * and each caller gets a promise derived from it. There may be thousands of changes, and a closure for each
+ * would cost more than the change itself. For the gain, see `tangolog bench plain-loops`, row "turn".
+ */
+class TickPromises {
+  readonly #openState: OpenState;
+  readonly #durableResults: DurableResults | undefined;
+  /** The number of changes so far, which is also the index of the next change. */
+  count = 0;
+  /** The number of changes that have neither completed nor failed. */
+  #pending = 0;
+  /** The number of results that #nextResult() has returned. */
+  #taken = 0;
+  /** Outcomes and errors by index. Most changes have neither. */
+  #outcomes: Outcome[] | undefined;
+  #errors: Map<number, unknown> | undefined;
+  /** The error that waiting for the disk has produced. It applies to all the changes. */
+  #diskError: unknown;
+  /**
+   * Set if a change has failed because the disk is full. The group then settles without waiting for the disk,
+   * so that the error is not delayed, and each successful change waits for the disk separately.
+   */
+  #reportsEarly = false;
+  /**
+   * Delays the results until the callers' next time slice, even if the changes are sent earlier. It does not
+   * apply to results that wait for the disk, which must resolve in the order in which they become durable.
+   */
+  notBefore: Promise<void> | undefined;
+  #end = (_after?: Promise<void>): void => {};
+  readonly #ended = new Promise<void>((resolve) => {
+    this.#end = resolve;
+  });
+
+  /**
+   * @param durableResults Delays results until they are durable. Undefined if the callers do not wait for the
+   * disk.
+   */
+  constructor(openState: OpenState, durableResults: DurableResults | undefined) {
+    this.#openState = openState;
+    this.#durableResults = durableResults;
+  }
+
+  /** Whether another change may join: the group is pending, is not full, and has the same durability. */
+  accepts(durableResults: DurableResults | undefined): boolean {
+    return this.#pending > 0 && this.count < CHANGES_MAX && durableResults === this.#durableResults;
+  }
+
+  /** Adds a change and returns its promise. */
+  add(): Promise<Outcome> {
+    this.count++;
+    this.#pending++;
+    return this.#ended.then(this.#nextResult);
+  }
+
+  failed(error: unknown, index = 0): void {
+    if (this.#pending <= 0) return;
+    (this.#errors ??= new Map()).set(index, error);
+    this.#reportsEarly ||= isDiskFullError(error);
+    this.done(undefined);
+  }
+
+  done(outcome: Outcome, index = 0): void {
+    if (outcome !== undefined) (this.#outcomes ??= [])[index] = outcome;
+    if (--this.#pending !== 0) return;
+    if (this.#durableResults === undefined || this.#reportsEarly) return this.#end(this.notBefore);
+    this.#durableResults.onDurable((diskError) => {
+      this.#diskError = diskError;
+      this.#end();
+    });
+  }
+
+  /** Returns the result of the next change. Promise reactions run in order, so a counter identifies it. */
+  readonly #nextResult = (): Outcome | Promise<Outcome> => {
+    const index = this.#taken++;
+    const value = this.#outcomes?.[index];
+    if (this.#errors?.has(index)) return this.#openState.failed(this.#errors.get(index));
+    if (this.#diskError !== undefined) return this.#openState.failed(this.#diskError);
+    return this.#reportsEarly && this.#durableResults
+      ? this.#durableResults.whenDurable(Promise.resolve(value))
+      : value;
+  };
 }

@@ -12,21 +12,23 @@ import type { Transactions } from './transactions.ts';
 
 /**
  * The polling interval. If the thread that was sweeping an object stops, another thread needs two polls to
- * notice that and take over, and must do so within 100 ms.
+ * notice that and take over, and must do so within the 100 ms that docs/guides/expiry.md promises.
  */
 const POLL_MS = 40;
-/** A backlog is swept in slices for at most this long, followed by a pause for other work. */
+/** A backlog is swept in slices for at most this long, so that timers and I/O run in between. */
 const SWEEP_MS_MAX = 2;
 const BACKLOG_PAUSE_MS = 1;
 /** The delay before a failed poll or sweep is repeated. */
 const FAILURE_PAUSE_MS = 1000;
 
-export interface TimeContext extends ThreadContext {
+interface TimeContext
+  extends Pick<
+    ThreadContext,
+    'client' | 'openState' | 'playback' | 'play' | 'follow' | 'syncStore'
+  > {
   readonly transactions: Transactions;
-  readonly hosted: {
-    readonly isOpening: boolean;
-    readonly byId: ReadonlyMap<ObjectId, { readonly object: unknown }>;
-  };
+  readonly hosted: { readonly byId: ReadonlyMap<ObjectId, { readonly object: unknown }> };
+  readonly opener: { readonly isOpening: boolean };
 }
 
 export class Timekeeper implements ObjectTime {
@@ -101,14 +103,14 @@ export class Timekeeper implements ObjectTime {
 
   /** Sweeps the watched objects. Resolves to the delay before the next poll, in milliseconds. */
   async #poll(): Promise<number> {
-    const { hosted, follow } = this.#context;
+    const { hosted, opener, follow } = this.#context;
     await follow();
     let endMs: number | undefined;
     for (const [swept, notBeforeMs] of this.#watched) {
       // Unwatch an object that needs no more sweeps or is no longer open. A view that is being opened stays
       // watched, but is not swept: it has not reached the position of the other views yet.
       const isHosted = hosted.byId.get(swept.id)?.object === swept.object;
-      if (isHosted ? !swept.keepsWatch() : !hosted.isOpening) this.#watched.delete(swept);
+      if (isHosted ? !swept.keepsWatch() : !opener.isOpening) this.#watched.delete(swept);
       else if (isHosted && notBeforeMs <= performance.now()) {
         endMs ??= performance.now() + SWEEP_MS_MAX;
         if (await this.#sweepUntil(swept, endMs)) return BACKLOG_PAUSE_MS;

@@ -97,7 +97,7 @@ export function checkMayAttempt(
     trimmed === 0
       ? `the transaction conflicted with other changes on every attempt: attempts=${attempts}`
       : `values were trimmed while the transaction read them: attempts=${attempts}, trimmed=${trimmed}`;
-  throw new TangoError('ERR_CONFLICT', text);
+  throw new TangoError('ERR_CONFLICT', `${text}; read fewer keys, or increase the option retries`);
 }
 
 /** Throws if `result` is a promise: a transaction function that continued later would have no snapshot. */

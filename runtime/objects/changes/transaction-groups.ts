@@ -9,76 +9,80 @@
  * snapshot equals running them in order. The entry is appended at the snapshot's position or not at all, so
  * none of them can have a conflict. If another writer takes that position, the round is repeated with a
  * reservation, which asks all other writers to wait. If the repeated round completes no transaction either,
- * the first transaction takes the slow path.
+ * the first transaction is committed alone.
+ *
+ * For the gain, see `tangolog bench processes --window 64 --durability later`.
  */
-import { AsyncResource } from 'node:async_hooks';
+import { JournalStat } from '../../../shared-memory/journal-stats.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import {
   type Completion,
-  type DurableResults,
+  type Procedure,
+  pause,
   Queue,
   type SharedStoreCalls,
   TimeSlice,
 } from '../records/log.ts';
-import type { ObjectId } from '../records/record.ts';
+import { ReadKeys } from '../records/read-set.ts';
+import type { Commit, ObjectId } from '../records/record.ts';
 import type { ObjectKey } from '../values/object-key.ts';
-import type { Attempt } from './attempt.ts';
+import { type Attempt, saveAsyncContext, type TransactionCall } from './attempt.ts';
 import { type ChangeBatch, ChangeQueue } from './change-queue.ts';
 import type { ChangeContext } from './plain-changes.ts';
 import type { CheckedTransact } from './transact-options.ts';
 import type { Transaction } from './transaction.ts';
-import type { TurnTaking } from './turn-taking.ts';
 
 /**
  * The limits for a round. A reservation makes other writers wait for up to ROUND_MS_MAX. A round starts no
  * further function after half of that time.
  */
 const [ROUND_TRANSACTIONS_MAX, ROUND_BYTES_MAX, ROUND_MS_MAX] = [256, 32 * 1024, 20];
-/** After a group or a round with a single transaction, this many transactions run without either. */
+/**
+ * After a group or a round with a single transaction, this many transactions run without either. For the
+ * gain, see `tangolog bench processes --processes 1 --window 64 --keys 1 --durability later`.
+ */
 const SOLO_TRANSACTIONS = 16;
+
+/**
+ * A group that loses two rounds within LOST_ROUNDS_MS pauses, so that another process commits many rounds in
+ * a row. For the gain, see `tangolog bench processes --window 64 --durability later`.
+ */
+const LOST_ROUNDS_MS = 60;
+/** A pause has up to PAUSE_STEPS steps. It ends after a step with fewer than STEP_ENTRIES_MIN new entries. */
+const [PAUSE_STEPS, STEP_MS, STEP_ENTRIES_MIN] = [3, 10, 2];
+/** Transactions that wait for slower syncs do not pause, because concurrent writers share those syncs. */
+const FAST_SYNC_MS = 0.5;
 
 /** The result of a round that completed nothing, because another writer appended first. */
 const LOST = -1;
 
-/** A call of `transact`. */
-export interface GroupedCall {
-  readonly body: () => unknown;
-  readonly checked: CheckedTransact;
-  /** The session generation at the time of the call. */
-  readonly generation: number;
+/** A transaction in a group. */
+interface Member {
+  readonly call: TransactionCall<unknown>;
   readonly caller: Completion<never>;
 }
 
-/** The parts of Transactions that run a single transaction. */
-export interface TransactionRunner {
-  /** The transaction whose function is running. */
-  readonly current: Transaction | undefined;
-  /** Delays the result of the last attempt until it is durable, if it has to wait for the disk. */
-  readonly durableResults: DurableResults | undefined;
-  runBody(body: () => unknown, checked: CheckedTransact): Attempt<unknown>;
-  runAlone(call: GroupedCall): CallSteps<unknown>;
-}
-
-/** A transaction that has run in a round. */
-interface Member {
-  readonly attempt: Attempt<unknown>;
-  readonly durableResults: DurableResults | undefined;
+/** The steps of Transactions that a group uses. */
+interface TransactionRunner {
+  runBody(call: TransactionCall<unknown>): Attempt<unknown>;
+  commit(call: TransactionCall<unknown>): CallSteps<unknown>;
 }
 
 export class TransactionGroups {
   readonly #context: ChangeContext;
   readonly #runner: TransactionRunner;
   readonly #store: SharedStoreCalls;
-  readonly #turns: TurnTaking;
   /** The newest group, and its steps in the call queue. */
-  #open: { readonly calls: Queue<GroupedCall>; readonly steps: CallSteps<void> } | undefined;
+  #open: { readonly calls: Queue<Member>; readonly steps: CallSteps<void> } | undefined;
   #soloLeft = SOLO_TRANSACTIONS;
+  #lostRoundMs = Number.NEGATIVE_INFINITY;
+  /** Whether the result of the last transaction of a group has waited for the disk. */
+  #waitsForDisk = false;
 
-  constructor(context: ChangeContext, runner: TransactionRunner, turns: TurnTaking) {
+  constructor(context: ChangeContext, store: SharedStoreCalls, runner: TransactionRunner) {
     this.#context = context;
     this.#runner = runner;
-    this.#store = turns.store;
-    this.#turns = turns;
+    this.#store = store;
   }
 
   /** Returns whether a new transaction with these options should be passed to add(). */
@@ -89,22 +93,21 @@ export class TransactionGroups {
   }
 
   /** Adds a transaction to the group at the end of the call queue, or starts a group there. */
-  add(call: GroupedCall): void {
+  add(call: TransactionCall<unknown>, caller: Completion<never>): void {
     const { calls } = this.#context;
-    const scope = new AsyncResource('TangoTransaction');
     if (this.#open === undefined || calls.last?.steps !== this.#open.steps) {
-      const group = new Queue<GroupedCall>();
+      const group = new Queue<Member>();
       const failed = (error: unknown): void => {
         for (const { caller } of group.takeAll()) caller.failed(error);
       };
       this.#open = { calls: group, steps: this.#run(group) };
       calls.callInNextTick(this.#open.steps, { done: () => {}, failed });
     }
-    const { body, checked, generation, caller } = call;
-    this.#open.calls.add({ body: () => scope.runInAsyncScope(body), checked, generation, caller });
+    saveAsyncContext(call);
+    this.#open.calls.add({ call, caller });
   }
 
-  *#run(group: Queue<GroupedCall>): CallSteps<void> {
+  *#run(group: Queue<Member>): CallSteps<void> {
     const { client } = this.#context;
     const slice = new TimeSlice(client.context);
     this.#soloLeft = group.length > 1 ? 0 : SOLO_TRANSACTIONS;
@@ -119,21 +122,27 @@ export class TransactionGroups {
     }
   }
 
-  *#runFirst(group: Queue<GroupedCall>): CallSteps<void> {
-    const call = group.first as GroupedCall;
+  *#runFirst(group: Queue<Member>): CallSteps<void> {
+    const member = group.first as Member;
     let complete: (caller: Completion<never>) => void;
     try {
-      const result = yield* this.#runner.runAlone(call);
+      const result = yield* this.#runner.commit(member.call);
       complete = (caller) => caller.done(result as never);
     } catch (error) {
       complete = (caller) => caller.failed(error);
     }
     group.take();
-    complete(this.#runner.durableResults?.wrap(call.caller) ?? call.caller);
+    complete(this.#callerOf(member));
+  }
+
+  /** Returns the caller of a transaction that has ended, delayed if the result has to wait for the disk. */
+  #callerOf({ call, caller }: Member): Completion<never> {
+    this.#waitsForDisk = call.durableResults !== undefined;
+    return call.durableResults?.wrap(caller) ?? caller;
   }
 
   /** Returns the number of transactions that a round has completed and removed from the group. */
-  *#tryRound(group: Queue<GroupedCall>): CallSteps<number> {
+  *#tryRound(group: Queue<Member>): CallSteps<number> {
     const { client, playback, fastPath } = this.#context;
     const store = this.#store;
     try {
@@ -142,7 +151,7 @@ export class TransactionGroups {
       if (!fastPath.tryOpen()) return 0;
       const completed = this.#runRound(group);
       if (completed !== LOST) return completed;
-      yield* runProcedure(client, this.#turns.afterLostRound());
+      yield* runProcedure(client, this.#backOff());
       // Catch up once BEFORE the reservation, so that the other processes wait for less.
       store.trySync();
       yield* caughtUp(client, playback);
@@ -159,66 +168,69 @@ export class TransactionGroups {
     }
   }
 
+  /** Called after a lost round. Pauses while other writers are busy, if another round was lost recently. */
+  *#backOff(): Procedure<void> {
+    const { client } = this.#context;
+    const isRepeated = client.context.now() - this.#lostRoundMs < LOST_ROUNDS_MS;
+    const syncMs = this.#waitsForDisk ? client.memory.journalStats[JournalStat.LAST_MS] : 0;
+    for (let step = 0; isRepeated && syncMs < FAST_SYNC_MS && step < PAUSE_STEPS; step++) {
+      const tail = client.tail();
+      yield* pause(STEP_MS);
+      this.#store.trySync();
+      if (client.tail() - tail < STEP_ENTRIES_MIN) break;
+    }
+    this.#lostRoundMs = client.context.now();
+  }
+
   /** Returns the number of completed transactions, or LOST if another writer has prevented all of them. */
-  #runRound(group: Queue<GroupedCall>): number {
+  #runRound(group: Queue<Member>): number {
     const { client, playback, outbox, fastPath } = this.#context;
     const isCurrent = this.#store.trySync() && client.isTail(playback.position);
     if (!isCurrent || !outbox.isIdle || !fastPath.tryOpen()) return LOST;
-    const runner = this.#runner;
     const snapshot = playback.position;
     const endMs = client.context.now() + ROUND_MS_MAX / 2;
     const batches = new ChangeQueue(Math.min(ROUND_BYTES_MAX, client.memory.sizes.entryBytesMax));
     const changed = new ChangedKeys();
-    const calls: GroupedCall[] = [];
     const members: Member[] = [];
-    for (let call = group.take(); call !== undefined; call = group.take()) {
-      calls.push(call);
-      let transaction: Transaction | undefined;
-      const { body } = call;
-      const attempt = runner.runBody(() => {
-        transaction = runner.current;
-        return body();
-      }, call.checked);
-      const isUsable =
-        attempt.status !== 'trimmed' && transaction !== undefined && !changed.affects(transaction);
-      const change = isUsable ? attempt.changeAtSnapshot(call.generation) : undefined;
-      if (change !== undefined) batches.pack(change);
+    const attempts: Attempt<unknown>[] = [];
+    for (let member = group.take(); member !== undefined; member = group.take()) {
+      members.push(member);
+      const attempt = this.#runner.runBody(member.call);
+      const { status, record, transaction } = attempt;
+      const isUsable = status !== 'trimmed' && !changed.affects(transaction);
+      if (isUsable && record)
+        batches.pack(attempt.changeAtSnapshot(record, member.call.generation));
       if (!isUsable || batches.length > 1 || batches.first?.isLarge) {
         attempt.abandon();
         break;
       }
-      if (change !== undefined) changed.add(attempt);
-      members.push({ attempt, durableResults: runner.durableResults });
-      if (members.length === ROUND_TRANSACTIONS_MAX || client.context.now() >= endMs) break;
+      if (record) changed.add(record);
+      attempts.push(attempt);
+      if (attempts.length === ROUND_TRANSACTIONS_MAX || client.context.now() >= endMs) break;
     }
     // The transactions before the first change are complete even if the append is declined.
-    const firstChange = members.findIndex(({ attempt }) => attempt.record !== undefined);
+    const firstChange = attempts.findIndex(({ record }) => record !== undefined);
     const isDone = firstChange < 0 || outbox.trySendBatch(batches.first as ChangeBatch, snapshot);
-    const completed = isDone ? members.length : firstChange;
-    for (const call of calls.splice(completed).reverse()) group.addFirst(call);
-    for (const [i, { attempt, durableResults }] of members.entries()) {
+    const completed = isDone ? attempts.length : firstChange;
+    for (const member of members.splice(completed).reverse()) group.addFirst(member);
+    for (const [i, attempt] of attempts.entries()) {
       if (i >= completed) attempt.abandon();
-      else complete(attempt, durableResults?.wrap(calls[i].caller) ?? calls[i].caller);
+      else if (attempt.status === 'succeeded')
+        this.#callerOf(members[i]).done(attempt.result as never);
+      else this.#callerOf(members[i]).failed(attempt.error);
     }
     return isDone || completed > 0 ? completed : LOST;
   }
 }
 
-function complete({ status, result, error }: Attempt<unknown>, caller: Completion<never>): void {
-  if (status === 'succeeded') caller.done(result as never);
-  else caller.failed(error);
-}
-
 /** What the transactions of a round have changed. A change without keys concerns the whole object. */
 class ChangedKeys {
-  readonly #byObject = new Map<ObjectId, Set<ObjectKey | undefined>>();
+  readonly #byObject = new ReadKeys([]);
 
-  add({ record }: Attempt<unknown>): void {
-    for (const { object, keys } of record?.updates ?? []) {
-      const changed = this.#byObject.get(object) ?? new Set();
-      this.#byObject.set(object, changed);
-      if (keys.length === 0) changed.add(undefined);
-      for (const key of keys) changed.add(key);
+  add({ updates }: Commit): void {
+    for (const { object, keys } of updates) {
+      if (keys.length === 0) this.#byObject.add(object, undefined);
+      for (const key of keys) this.#byObject.add(object, key);
     }
   }
 

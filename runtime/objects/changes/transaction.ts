@@ -217,7 +217,7 @@ export class Transaction {
 
   #addObject(): void {
     if (this.#firstChangeIndexes.length === STREAMS_PER_ENTRY_MAX) {
-      const text = `a transaction may change at most ${STREAMS_PER_ENTRY_MAX} objects`;
+      const text = `a transaction may change at most ${STREAMS_PER_ENTRY_MAX} objects; split it into several`;
       throw new TangoError('ERR_TOO_MANY_STREAMS', text);
     }
     this.#firstChangeIndexes = [...this.#firstChangeIndexes, this.#changes.length];

@@ -1,30 +1,19 @@
 /**
- * Runs the transactions of one thread, one at a time and in order with the thread's other calls.
- *
- *   fast path   starts the first attempt within the call, if no earlier call is pending
- *   slow path   a retry loop in the call queue, for every transaction that has not succeeded on the fast path
- *
- * These two paths decide when the transaction function runs. The two paths of the outbox (outbox.ts) decide
- * how the commit record is appended: through the lane (shared-memory/lane.ts) on its fast path, and through
- * the log client, which may wait, on its slow path. A transaction's fast path is tried only while the
- * outbox's fast path is open, and first tries the lane at the position of the snapshot. Every other commit is
- * submitted to the outbox like a plain change, and may be appended on either of its paths.
- *
- * Each attempt (attempt.ts) runs the transaction function, called `body` here, against one snapshot. After
- * repeated conflicts, the thread gets priority over other threads (priority.ts). In a shared store, async
- * transactions may instead be committed in groups (transaction-groups.ts).
+ * Runs the transactions of one thread, one at a time and in order with the thread's other calls. Start with
+ * #commit(), which lists the steps of a transaction. The transaction function is called `body` here.
  */
 
-import { AsyncResource } from 'node:async_hooks';
+import { Counter } from '../../../actors/thread-counters.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { running } from '../base/running.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
-import { ANY_STREAM } from '../playback/priority.ts';
-import { type Completion, Deferred, type Durability, type DurableResults } from '../records/log.ts';
+import type { Holds } from '../playback/holds.ts';
+import { ANY_STREAM, type Priority } from '../playback/priority.ts';
+import { Deferred, type Durability, publish, RESERVED_MS_MAX } from '../records/log.ts';
+import { type ObjectId, streamOf } from '../records/record.ts';
 import { ANY_GENERATION } from '../sessions/own-session.ts';
-import { Attempt } from './attempt.ts';
-import { contestedStream, publishConflict } from './conflicts.ts';
-import { beginWaitingRead, nextReserveMs } from './other-processes.ts';
+import { decodeKey } from '../values/object-key.ts';
+import { Attempt, callOf, saveAsyncContext, type TransactionCall, whenDurable } from './attempt.ts';
 import type { ChangeContext, PlainChange } from './plain-changes.ts';
 import {
   type CheckedTransact,
@@ -34,12 +23,34 @@ import {
   type TransactOptions,
 } from './transact-options.ts';
 import { Transaction } from './transaction.ts';
-import { type GroupedCall, TransactionGroups } from './transaction-groups.ts';
-import { TurnTaking } from './turn-taking.ts';
+import { TransactionGroups } from './transaction-groups.ts';
+
+interface TransactionContext extends ChangeContext {
+  readonly holds: Holds;
+  readonly priority: Priority;
+  readonly directory: { objectOf(object: ObjectId): { readonly name: string } | undefined };
+}
+
+/** What a transaction has learned from its earlier attempts. */
+interface Retry {
+  readonly attempts: number;
+  /** How many attempts read a value that was trimmed, and whether the last attempt did. */
+  readonly trimmed: number;
+  readonly wasTrimmed: boolean;
+  /** In a shared store, how long other writers are asked to wait for the next attempt. */
+  readonly reserveMs: number;
+}
+
+const FIRST_ATTEMPT: Retry = { attempts: 0, trimmed: 0, wasTrimmed: false, reserveMs: 0 };
+
+/**
+ * The shortest reservation after a conflict. Reservations let a slow transaction commit beside busy
+ * processes, as docs/operations/processes.md promises.
+ */
+const RESERVE_MS_MIN = 20;
 
 export class Transactions {
-  readonly #context: ChangeContext;
-  readonly #turns: TurnTaking | undefined;
+  readonly #context: TransactionContext;
   readonly #groups: TransactionGroups | undefined;
   /** The transaction whose function is running. */
   current: Transaction | undefined;
@@ -48,18 +59,16 @@ export class Transactions {
   clock: (() => number) | undefined;
   /** The `durability` option of the outermost running transaction that specifies one. */
   #durability: Durability | undefined;
-  /**
-   * Delays the result of the last attempt until it is durable; undefined if that result does not wait for the
-   * disk. It is read before the next transaction starts.
-   */
-  durableResults: DurableResults | undefined;
 
-  constructor(context: ChangeContext) {
+  constructor(context: TransactionContext) {
     const { sharedStore } = context.client;
     this.#context = context;
-    const waitsForDisk = (): boolean => this.durableResults !== undefined;
-    this.#turns = sharedStore && new TurnTaking(context, sharedStore, waitsForDisk);
-    this.#groups = this.#turns && new TransactionGroups(context, this, this.#turns);
+    this.#groups =
+      sharedStore &&
+      new TransactionGroups(context, sharedStore, {
+        runBody: (call) => this.#runBody(call, false),
+        commit: (call) => this.#commit(call),
+      });
   }
 
   /** Whether a transaction function of this client, or of another log, is running. */
@@ -80,53 +89,43 @@ export class Transactions {
     const generation = session.term;
     const result = new Promise<T>((done) => {
       openState.check();
-      const checked = checkTransact(body, options);
-      if (this.#groups?.accepts(checked)) {
+      const call = callOf(body, checkTransact(body, options), generation);
+      if (this.#groups?.accepts(call.checked)) {
         this.#checkCall();
-        this.#groups.add({
-          body,
-          checked,
-          generation,
-          caller: { done, failed: (error) => done(openState.failed(error)) },
-        });
+        this.#groups.add(call, { done, failed: (error) => done(openState.failed(error)) });
         return afterChange(false);
       }
-      const first = this.#tryFastPath(body, checked, generation);
-      if (first?.status === 'succeeded' && this.durableResults === undefined)
+      const first = this.#tryInCall(call);
+      if (first?.status === 'succeeded' && call.durableResults === undefined)
         return done(first.result);
-      const caller = this.#whenDurable<T>({
+      const caller = whenDurable<T>(call, {
         done,
         failed: (error) => done(openState.failed(error)),
       });
       if (first?.status === 'succeeded') return caller.done(first.result);
       if (first === undefined) this.#checkCall();
-      let scope: AsyncResource | undefined;
-      const inScope = (): T => (scope ? scope.runInAsyncScope<undefined, T>(body) : body());
-      calls.call(this.#slowPath(inScope, checked, first, generation), caller);
-      // If the call is still queued, its function runs later from some other call. Save the async context.
-      if (calls.first !== undefined) scope = new AsyncResource('TangoTransaction');
+      calls.call(this.#commit(call, first), caller);
+      // If the call is still queued, its function runs later from some other call.
+      if (calls.first !== undefined) saveAsyncContext(call);
       afterChange(false);
     });
-    const endRead = options && calls.isPending && beginWaitingRead(link.client, options.readOnly);
-    return link.timeSliced(endRead ? result.finally(endRead) : result);
+    const { sharedStore } = link.client;
+    if (options?.readOnly !== true || !sharedStore || !calls.isPending)
+      return link.timeSliced(result);
+    sharedStore.waitingReads++;
+    return link.timeSliced(result.finally(() => sharedStore.waitingReads--));
   }
 
   /** See Tango.transactSync. */
   transactSync<T>(body: () => T, options?: TransactOptions): T {
     const checked = checkTransact(body, options);
     if (this.current !== undefined) return this.#runNested(body, checked);
+    const { openState, link, session } = this.#context;
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
-    const generation = this.#context.session.term;
-    if (this.#turns === undefined || checked.readOnly || checked.signal?.aborted)
-      return this.#runBlocking(body, checked, generation);
-    return this.#turns.runBlocking(() => this.#runBlocking(body, checked, generation));
-  }
-
-  #runBlocking<T>(body: () => T, checked: CheckedTransact, generation: number): T {
-    const first = this.#tryFastPath(body, checked, generation);
-    if (first?.status !== 'succeeded') return this.#slowPathSync(body, checked, first, generation);
-    if (this.durableResults !== undefined)
-      this.#context.openState.runSync(this.#context.link.blockUntilDurable);
+    const call = callOf(body, checked, session.term);
+    const first = this.#tryInCall(call);
+    if (first?.status !== 'succeeded') return this.#commitSync(call, first);
+    if (call.durableResults !== undefined) openState.runSync(link.blockUntilDurable);
     return first.result;
   }
 
@@ -141,7 +140,7 @@ export class Transactions {
     } catch (error) {
       return ended(error);
     }
-    const steps = this.#slowPath(body, checkTransact(body), undefined, ANY_GENERATION);
+    const steps = this.#commit(callOf(body, checkTransact(body), ANY_GENERATION));
     this.#context.calls.call(steps, { done: () => ended(), failed: ended });
     this.#context.afterChange(false);
   }
@@ -158,7 +157,8 @@ export class Transactions {
       throw new TangoError('ERR_UNSUPPORTED', text);
     }
     if (this.isReadOnly) {
-      throw new TangoError('ERR_INVALID_ARGUMENT', 'cannot write in a read-only transaction');
+      const text = 'a function cannot write in a read-only transaction; remove the option readOnly';
+      throw new TangoError('ERR_INVALID_ARGUMENT', text);
     }
     if (this.current !== undefined) {
       this.current.changesNeedDurability ||= this.#durability
@@ -171,78 +171,51 @@ export class Transactions {
   }
 
   /**
-   * Runs the first attempt and submits its commit. Never waits: if the outcome of the commit is not known at
-   * once, the returned attempt is still pending and the slow path waits for it. Returns undefined, without
-   * running `body`, if the attempt cannot start now.
+   * Takes a transaction from its first attempt to its result (protocol.md#commit). The steps run in the call
+   * queue, so later calls wait for them. The caller then waits for the disk if `call.durableResults` is set.
+   * @param first The attempt for which #tryInCall() has completed steps 1 to 4, if any.
    */
-  #tryFastPath<T>(
-    body: () => T,
-    checked: CheckedTransact,
-    generation: number,
-  ): Attempt<T> | undefined {
-    const { client, fastPath, openState, calls, link, outbox, playback } = this.#context;
-    if (checked.stale || checked.signal?.aborted) return undefined;
-    if (client.sharedStore?.trySync() === false) return undefined;
-    // Catch up FIRST: an entry that is played here may close the fast path.
-    if (!client.isTail(playback.position)) {
-      this.#checkCall();
-      if (!playback.tryPlayTo(client.tail())) return undefined;
-    }
-    if (calls.isPending || client.flight.isOnStack || !fastPath.tryOpen()) return undefined;
-    const attempt = this.runBody(body, checked, false);
-    if (attempt.record === undefined) return attempt;
-    const isAtTail = client.memory.sequencer.isTail(attempt.record.snapshot);
-    if (isAtTail && attempt.tryCommitAtSnapshot(outbox, generation)) return attempt;
-    if (!openState.isOpen) {
-      // The log was closed while the function ran.
-      attempt.failed(openState.closedError());
-      throw attempt.error;
-    }
-    attempt.commit(outbox, generation);
-    link.kick();
-    return attempt;
-  }
-
-  /**
-   * Makes attempts until one succeeds or fails. Runs in the call queue, so later calls in that queue wait
-   * until it has ended.
-   * @param first The attempt that the fast path has made, if any.
-   * @param generation The session generation when the transaction was called, however much later it runs.
-   */
-  *#slowPath<T>(
-    body: () => T,
-    checked: CheckedTransact,
-    first: Attempt<T> | undefined,
-    generation: number,
-  ): CallSteps<T> {
-    const { client, outbox, priority } = this.#context;
-    // In a shared store, how long other writers are asked to wait for the next attempt. 0 until a conflict.
-    let reserveMs = 0;
+  *#commit<T>(call: TransactionCall<T>, first?: Attempt<T>): CallSteps<T> {
+    const { client, priority } = this.#context;
     try {
-      priority.onPlayed();
-      let wasTrimmed = false;
-      let trimmed = 0;
-      for (let count = 1; ; count++) {
-        const startedMs = client.sharedStore && client.context.now();
-        let attempt: Attempt<T> | undefined = count === 1 ? first : undefined;
+      for (let retry = FIRST_ATTEMPT, attempt = first; ; attempt = undefined) {
+        const startedMs = client.sharedStore ? client.context.now() : 0;
         if (attempt === undefined) {
-          checkMayAttempt(checked, count - 1, trimmed);
-          attempt = yield* this.#runBodyWhenReady(body, checked, { wasTrimmed, reserveMs });
-          attempt.commit(outbox, generation);
+          checkMayAttempt(call.checked, retry.attempts, retry.trimmed);
+
+          // 1. Wait while another thread has priority. In a shared store, a retry reserves the next batch.
+          if (priority.mustYield) yield* runProcedure(client, priority.waitForPriority());
+          if (client.sharedStore && retry.reserveMs > 0)
+            yield* runProcedure(client, client.sharedStore.reserve(retry.reserveMs));
+
+          // 2. Play the log to its tail. The position of the views becomes the snapshot.
+          yield* this.#catchUp(call.checked, retry.wasTrimmed);
+
+          // 3. Hold the snapshot, run the function, and collect its reads and changes in a commit record.
+          attempt = this.#runBody(call, retry.wasTrimmed);
+          if (
+            client.memory.capabilities.isRemote &&
+            (yield* this.#isOutdated(attempt, call.checked))
+          )
+            attempt = this.#runBody(call, retry.wasTrimmed);
+
+          // 4. Append the commit record, if the function has changed anything.
+          this.#append(attempt, call.generation);
         }
+
+        // 5. Wait for the verdict. The outbox plays the log up to the record, the judge compares the reads
+        // with the entries since the snapshot, and the attempt releases its hold.
         if (attempt.status === 'pending') yield attempt.whenEnded();
-        const { status, record }: Attempt<T> = attempt;
-        if (status === 'failed') throw attempt.error;
-        if (status === 'succeeded') {
-          if (record !== undefined) priority.onCommit();
+
+        // 6. Return the result, or throw the error.
+        if (attempt.status === 'failed') throw attempt.error;
+        if (attempt.status === 'succeeded') {
+          if (attempt.record !== undefined) priority.onCommit();
           return attempt.result;
         }
-        wasTrimmed = status === 'trimmed';
-        if (wasTrimmed) trimmed++;
-        if (startedMs !== undefined)
-          reserveMs = nextReserveMs(reserveMs, client.context.now() - startedMs);
-        priority.onConflict(count, record === undefined ? ANY_STREAM : contestedStream(record));
-        if (record !== undefined) publishConflict(this.#context, record, count);
+
+        // 7. After a conflict, ask the other writers to wait, and start again.
+        retry = this.#prepareRetry(attempt, retry, startedMs);
       }
     } finally {
       client.sharedStore?.cancelReservation();
@@ -250,63 +223,64 @@ export class Transactions {
     }
   }
 
-  /** Runs a transaction of a group on the slow path. */
-  runAlone({ body, checked, generation }: GroupedCall): CallSteps<unknown> {
-    return this.#slowPath(body, checked, undefined, generation);
+  /**
+   * Runs steps 1 to 4 of #commit() within the call, if none of them has to wait and no earlier call is
+   * pending. The attempt then usually succeeds at once. Otherwise returns undefined, without running `body`.
+   * For the gain, see `tangolog bench plain-loops`, row "transaction".
+   */
+  #tryInCall<T>(call: TransactionCall<T>): Attempt<T> | undefined {
+    const { client, link, openState, playback, fastPath, outbox, calls } = this.#context;
+    const { checked, generation } = call;
+    if (checked.stale || checked.signal?.aborted) return undefined;
+    if (client.sharedStore?.trySync() === false) return undefined;
+    // Catch up FIRST: an entry that is played here may close the fast path.
+    if (!client.isTail(playback.position)) {
+      this.#checkCall();
+      if (!playback.tryPlayTo(client.tail())) return undefined;
+    }
+    // The fast path is closed while another thread has priority.
+    if (calls.isPending || client.flight.isOnStack || !fastPath.tryOpen()) return undefined;
+    const attempt = this.#runBody(call, false);
+    const { record } = attempt;
+    if (record === undefined) return attempt;
+    const { snapshot } = record;
+    const isAtTail = client.memory.sequencer.isTail(snapshot);
+    if (isAtTail && outbox.trySend(attempt.changeAtSnapshot(record, generation), snapshot))
+      return attempt;
+    if (!openState.isOpen) {
+      // The log was closed while the function ran.
+      attempt.failed(openState.closedError());
+      throw attempt.error;
+    }
+    this.#append(attempt, generation);
+    link.kick();
+    return attempt;
   }
 
-  /** Blocks until the slow path has ended. Returns the transaction's result or throws its error. */
-  #slowPathSync<T>(
-    body: () => T,
-    checked: CheckedTransact,
-    first: Attempt<T> | undefined,
-    generation: number,
-  ): T {
+  /** Blocks until #commit() has ended. Returns the transaction's result or throws its error. */
+  #commitSync<T>(call: TransactionCall<T>, first: Attempt<T> | undefined): T {
     const { openState, calls, link, afterChange } = this.#context;
     const deferred = new Deferred<T>();
     if (first === undefined) this.#checkCall();
-    const endRead = beginWaitingRead(this.#context.client, checked.readOnly);
-    try {
-      calls.drain();
-    } finally {
-      endRead?.();
-    }
-    calls.call(this.#slowPath(body, checked, first, generation), deferred);
+    calls.drain(call.checked.readOnly);
+    calls.call(this.#commit(call, first), deferred);
     if (!deferred.isSettled()) calls.drain();
-    const durableResults = this.durableResults;
     afterChange(true);
-    return openState.runSync(() => link.takeWhenDurable(deferred, durableResults));
+    return openState.runSync(() => link.takeWhenDurable(deferred, call.durableResults));
   }
 
-  /** Waits while another thread has priority, catches up (`stale` may skip that), and runs `body`. */
-  *#runBodyWhenReady<T>(
-    body: () => T,
-    checked: CheckedTransact,
-    { wasTrimmed, reserveMs }: { readonly wasTrimmed: boolean; readonly reserveMs: number },
-  ): CallSteps<Attempt<T>> {
-    const { client, playback, priority } = this.#context;
-    if (priority.mustYield) yield* runProcedure(client, priority.waitForPriority());
+  /** Brings the views up to date. A stale transaction skips that unless a trim forces it. */
+  *#catchUp(checked: CheckedTransact, wasTrimmed: boolean): CallSteps<void> {
+    const { client, playback } = this.#context;
     const { gateway, sharedStore } = client;
-    if (sharedStore && reserveMs > 0) yield* runProcedure(client, sharedStore.reserve(reserveMs));
     if (gateway && !checked.stale && sharedStore?.trySync() === false)
       yield* runProcedure(client, gateway.sync());
-    // caughtUp() checks this too, but even an empty generator costs as much as the rest of the call.
-    const isBehind = !client.isTail(playback.position);
-    if (isBehind && (!checked.stale || wasTrimmed)) {
-      const { behind, hasBacklog } = priority;
-      if (hasBacklog) yield* caughtUp(client, playback);
-      if (hasBacklog || !playback.tryPlayTo(client.tail())) priority.onPlayed(behind);
-      yield* caughtUp(client, playback);
-    }
+    if (client.isTail(playback.position)) return;
+    if (!checked.stale || wasTrimmed) yield* caughtUp(client, playback);
     // Even a stale transaction cannot use views that are behind the trim mark.
-    while (isBehind && playback.position < client.memory.sequencer.trimMark()) {
+    while (playback.position < client.memory.sequencer.trimMark()) {
       yield* caughtUp(client, playback);
     }
-    const attempt = this.runBody(body, checked, wasTrimmed);
-    if (client.memory.capabilities.isRemote && (yield* this.#isOutdated(attempt, checked))) {
-      return this.runBody(body, checked, wasTrimmed);
-    }
-    return attempt;
   }
 
   /**
@@ -332,7 +306,8 @@ export class Transactions {
    * makes a change that has an effect, the attempt is still pending and the caller must commit it.
    * @param wasTrimmed Whether the previous attempt read a value that was trimmed.
    */
-  runBody<T>(body: () => T, checked: CheckedTransact, wasTrimmed = false): Attempt<T> {
+  #runBody<T>(call: TransactionCall<T>, wasTrimmed: boolean): Attempt<T> {
+    const { body, checked } = call;
     const { readOnly, stale, durability } = checked;
     const { client, holds, outbox, playback } = this.#context;
     const snapshot = playback.position;
@@ -340,7 +315,7 @@ export class Transactions {
       stale && (client.memory.capabilities.hasOtherProcesses || !client.isTail(snapshot));
     const transaction = new Transaction(snapshot, outbox.bytesMax, isStale);
     if (this.clock !== undefined) transaction.beganAt = this.clock();
-    const attempt = new Attempt<T>(holds, snapshot);
+    const attempt = new Attempt<T>(holds, transaction);
     // If a trim ended the previous attempt, also hold every value that the function may read from the log.
     const lowest = wasTrimmed ? this.#lowestReference() : undefined;
     if (lowest !== undefined) holds.hold(lowest);
@@ -366,11 +341,47 @@ export class Transactions {
       if (lowest !== undefined) holds.release(lowest);
     }
     if (client.memory.capabilities.hasDurableMark) {
-      this.durableResults = this.#context.link.durableResultsFor(
+      call.durableResults = this.#context.link.durableResultsFor(
         transaction.durability(durability, attempt.record !== undefined),
       );
     }
     return attempt;
+  }
+
+  /** Hands the commit record, if any, to the outbox, which ends the attempt once the verdict is known. */
+  #append(attempt: Attempt<unknown>, generation: number): void {
+    const { record } = attempt;
+    if (record === undefined) return;
+    try {
+      // A commit without reads cannot conflict, so there is no need to wait for its outcome.
+      this.#context.outbox.submit(record, record.reads.length > 0, attempt, generation);
+    } catch (error) {
+      attempt.failed(error);
+    }
+  }
+
+  /** Reports an attempt that had a conflict or read a trimmed value, and plans the next attempt. */
+  #prepareRetry({ status, record }: Attempt<unknown>, last: Retry, startedMs: number): Retry {
+    const { client, priority, directory } = this.#context;
+    const attempts = last.attempts + 1;
+    const streams = new Set(record?.reads.map(({ object }) => streamOf(object)));
+    priority.onConflict(attempts, streams.size === 1 ? [...streams][0] : ANY_STREAM);
+    const attemptMs = client.context.now() - startedMs;
+    // A reservation cannot outlast RESERVED_MS_MAX, so for a longer attempt it would only delay others.
+    const isReserving = client.sharedStore !== undefined && attemptMs <= RESERVED_MS_MAX;
+    const reserveMs = isReserving ? Math.max(RESERVE_MS_MIN, 2 * last.reserveMs, 2 * attemptMs) : 0;
+    if (record !== undefined) {
+      client.counters.add(Counter.CONFLICTS);
+      publish('conflict', () => ({
+        attempt: attempts,
+        reads: record.reads.map(({ object, key }) => ({
+          object: directory.objectOf(object)?.name ?? '',
+          key: key === undefined ? undefined : decodeKey(key),
+        })),
+      }));
+    }
+    const wasTrimmed = status === 'trimmed';
+    return { attempts, trimmed: last.trimmed + (wasTrimmed ? 1 : 0), wasTrimmed, reserveMs };
   }
 
   /** Runs a nested transaction under a savepoint. If it throws, its changes are rolled back. */
@@ -394,18 +405,13 @@ export class Transactions {
     }
   }
 
-  /** Wraps `caller` so that it is completed only when the last attempt is as durable as it has to be. */
-  #whenDurable<T>(caller: Completion<T>): Completion<T> {
-    const delayed = (): Completion<T> => this.durableResults?.wrap(caller) ?? caller;
-    return { done: (value) => delayed().done(value), failed: (error) => delayed().failed(error) };
-  }
-
   /** Throws if the log is closed, or if the caller is a hook of an object, which cannot wait for calls. */
   #checkCall(): void {
     const { client, openState, playback } = this.#context;
     openState.check();
     if (!client.flight.isOnStack && !playback.isApplying) return;
-    const text = 'an object must not run a transaction in apply(), checkpoint() or restore()';
+    const text =
+      'an object cannot run a transaction in apply(), checkpoint() or restore(); run it in another method';
     throw new TangoError('ERR_UNSUPPORTED', text);
   }
 

@@ -4,11 +4,12 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { decodeSummary } from '../base/checkpoint-index.ts';
 import { checkNotHidden, UPGRADES_NAME } from '../base/object-type.ts';
-import type { DirectoryEntry } from '../hosting/directory.ts';
-import type { HostedObjects, HostingContext } from '../hosting/hosted-objects.ts';
+import type { Directory, DirectoryEntry } from '../hosting/directory.ts';
+import type { HostedObjects } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Judge } from '../playback/judge.ts';
 import { retainedBytes } from '../playback/recent-entries.ts';
+import type { ThreadContext } from '../playback/thread-context.ts';
 import { EntryLoader, isTrimmedError } from '../records/entry-loader.ts';
 import {
   checkInteger,
@@ -41,7 +42,6 @@ import {
 import { isUnchanged } from '../records/trimmed-range.ts';
 import { decodeKey } from '../values/object-key.ts';
 import { decodeValue } from '../values/value-codec.ts';
-import { NameFilter } from './name-filter.ts';
 
 /**
  * The location of a change in the log. To resume a feed after a change, pass
@@ -126,7 +126,8 @@ export interface ChangesOptions {
 }
 
 /** The dependencies of snapshots and change feeds. */
-export interface HistoryContext extends HostingContext {
+export interface HistoryContext extends ThreadContext {
+  readonly directory: Directory;
   readonly hosted: HostedObjects;
   /** Reads the update at a location in the log. Returns undefined if it was trimmed. */
   readonly updateAt: (at: LogReference) => Update | undefined;
@@ -258,7 +259,8 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
 
   /** Returns true if the feed must read the stream. A stream whose name is not known yet is read too. */
   has(stream: StreamId): boolean {
-    const name = this.#context.directory.nameIn(stream);
+    // Only the first object in a stream has the stream's id. A reused stream counts as unknown.
+    const name = this.#context.directory.currentName(stream);
     return (
       name === undefined || this.#filter?.mayFollow(stream) !== false || this.#hasParts(stream)
     );
@@ -348,7 +350,11 @@ class CommittedEntries {
       if (from >= trimmed || (yield* isUnchanged(this.#client, stream, from, trimmed))) continue;
       const text = 'the log was trimmed, and the feed may have missed changes';
       const details = { position: this.#position, object: name };
-      throw new TangoError('ERR_TRIMMED', `${text}: object=${name}`, details);
+      throw new TangoError(
+        'ERR_TRIMMED',
+        `${text}: object=${name}; read the object, and start a new feed`,
+        details,
+      );
     }
     this.#position = Math.max(this.#position, trimmed);
     // Entries needed to decide commits may be trimmed too, so reload the checkpoints.
@@ -391,4 +397,60 @@ function checkPlace(from: unknown): ChangePlace {
   checkPosition(position as Position, 'from.position');
   checkInteger('from.index', index as number, 0, 0xffff);
   return { position: position as Position, index: index as number };
+}
+
+/**
+ * Decides which objects a change feed with the option `objects` follows (protocol.md#names). The feed follows
+ * an object across renames, so that it misses no change, whether the caller knows the old or the new name.
+ */
+class NameFilter {
+  readonly names: ReadonlySet<string>;
+  /** The tail when the feed was created. The directory must be played this far before follows() is called. */
+  readonly createdAt: Position;
+  readonly #directory: Directory;
+  readonly #from: Position;
+  /** The objects that have matched. They stay matched after the directory has forgotten their old names. */
+  readonly #followed = new Set<ObjectId>();
+
+  constructor(directory: Directory, names: Iterable<string>, from: Position, createdAt: Position) {
+    this.#directory = directory;
+    this.names = new Set(names);
+    this.#from = from;
+    this.createdAt = createdAt;
+  }
+
+  /** Matches the objects that currently have the names, even if they do not change before a rename. */
+  matchCurrent(position: Position): void {
+    for (const name of this.names) {
+      const entry = this.#directory.entries.get(name);
+      if (entry !== undefined) this.follows(entry.id, position);
+    }
+  }
+
+  /**
+   * Returns true if the feed reports the object's changes at `position`. It does if the object had one of the
+   * names at any time from the feed's start up to that position, or up to the feed's creation if that is
+   * later. `position` must not decrease between calls.
+   */
+  follows(object: ObjectId, position: Position): boolean {
+    if (this.#followed.has(object)) return true;
+    if (!this.#hadName(object, Math.max(position + 1, this.createdAt))) return false;
+    this.#followed.add(object);
+    return true;
+  }
+
+  /** Returns true if follows() holds at some position, as far as the directory has been played. */
+  mayFollow(object: ObjectId): boolean {
+    return this.#followed.has(object) || this.#hadName(object, Number.POSITIVE_INFINITY);
+  }
+
+  /** Returns true if the object had one of the names between the feed's start and `to` (exclusive). */
+  #hadName(object: ObjectId, to: Position): boolean {
+    for (const { name, at } of this.#directory.formerNames.of(object)) {
+      if (at >= this.#from && this.names.has(name)) return true;
+      if (at >= to) return false;
+    }
+    const current = this.#directory.objectOf(object);
+    return current !== undefined && this.names.has(current.name);
+  }
 }

@@ -15,7 +15,8 @@ import { type HistoryContext, recordingPlayer } from './history.ts';
 
 /**
  * If a trim removes entries that are being copied, the copy starts again. This many attempts are made without
- * a hold on the log, because a hold prevents trims and so can make writers wait for space.
+ * a hold on the log, because a hold prevents trims and so can make writers wait for space. monitoring.test.ts
+ * checks both stages.
  */
 const UNHELD_ATTEMPTS = 2;
 const ATTEMPTS_MAX = 8;

@@ -24,11 +24,10 @@ import {
   OBJECT_BYTES,
   TYPICAL_POSITION,
 } from '../base/state-growth.ts';
-import { type Durability, type Position, Queue, type StreamId } from '../records/log.ts';
+import { type Durability, type Position, Queue } from '../records/log.ts';
 import { SPECULATIVE_POSITION } from '../records/log-reference.ts';
 import { nextGeneration, type ObjectId } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
-import { type FormerName, FormerNames } from './former-names.ts';
 
 /** The approximate size of a new object's state. */
 const EMPTY_STATE_BYTES = 16;
@@ -87,6 +86,7 @@ interface State extends Pick<Directory, 'entries' | 'dropped' | 'forgotten' | 'd
   readonly formerNames?: readonly FormerName[];
 }
 
+const NO_NAMES: readonly FormerName[] = [];
 const TYPE = 'directory';
 /** The stored fields that this version knows. Any other field causes ERR_UNSUPPORTED. */
 export const DIRECTORY_FIELDS = {
@@ -127,14 +127,6 @@ export class Directory extends ReplicatedObject<Operation> {
   /** Catches up and returns the entry for a name, or undefined if there is no such object. */
   find(name: string): DirectoryEntry | undefined {
     return this.query(() => this.entries.get(name), name);
-  }
-
-  /**
-   * Returns the name of the first object that used a stream, whose id equals the stream's id. Returns
-   * undefined if that object is unknown or dropped, even if another object now uses the stream.
-   */
-  nameIn(stream: StreamId): string | undefined {
-    return this.currentName(stream);
   }
 
   /** Returns the current name of an object, or undefined if the object is unknown or dropped. */
@@ -319,4 +311,66 @@ function kindOf(operation: unknown): 'create' | 'drop' | 'rename' {
   if (typeof operation !== 'object' || operation === null) return 'create';
   if ('drop' in operation) return 'drop';
   return 'rename' in operation ? 'rename' : 'create';
+}
+
+interface FormerName {
+  readonly id: ObjectId;
+  readonly name: string;
+  /** The position of the rename that ended the name. */
+  readonly at: Position;
+  /** The index of that rename among the records of its entry. */
+  readonly index: number;
+}
+
+/**
+ * The names that objects had before they were renamed. The directory retains a former name while the log may
+ * have changes that were made under it, so that change feeds can report those changes (protocol.md#names).
+ */
+class FormerNames {
+  readonly #inLogOrder = new Queue<FormerName>();
+  readonly #byObject = new Map<ObjectId, FormerName[]>();
+
+  constructor(names: Iterable<FormerName> = []) {
+    for (const name of names) this.add(name);
+  }
+
+  /** Returns the former names of all objects, oldest first. */
+  all(): FormerName[] {
+    return [...this.#inLogOrder];
+  }
+
+  /** Returns the former names of one object, oldest first. */
+  of(object: ObjectId): readonly FormerName[] {
+    return this.#byObject.get(object) ?? NO_NAMES;
+  }
+
+  /** Returns the object's name at a record of the log, or undefined if it has not been renamed since. */
+  nameAt(object: ObjectId, position: Position, index: number): string | undefined {
+    for (const former of this.of(object)) {
+      if (former.at > position || (former.at === position && former.index > index))
+        return former.name;
+    }
+    return undefined;
+  }
+
+  add(former: FormerName): void {
+    this.#inLogOrder.add(former);
+    const names = this.#byObject.get(former.id);
+    if (names === undefined) this.#byObject.set(former.id, [former]);
+    else names.push(former);
+  }
+
+  /** Removes the names that ended below `trimmed`. Returns the position at which the last ended, or -1. */
+  forget(trimmed: Position): Position {
+    const queue = this.#inLogOrder;
+    let forgotten = -1;
+    for (let first = queue.first; first !== undefined && first.at < trimmed; first = queue.first) {
+      queue.take();
+      const names = this.#byObject.get(first.id) ?? [];
+      names.shift();
+      if (names.length === 0) this.#byObject.delete(first.id);
+      forgotten = first.at;
+    }
+    return forgotten;
+  }
 }

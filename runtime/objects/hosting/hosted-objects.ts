@@ -31,7 +31,7 @@ import type { DataQuota } from '../checkpoints/data-quota.ts';
 import type { LargeViews } from '../checkpoints/large-views.ts';
 import { RecordAppender } from '../checkpoints/record-appender.ts';
 import { Playback } from '../playback/playback.ts';
-import type { ThreadContext } from '../playback/thread-context.ts';
+import type { ThreadBasics, ThreadContext } from '../playback/thread-context.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
 import { commitIn, invalid, type Position, type Procedure, pause } from '../records/log.ts';
 import { type ObjectId, streamOf } from '../records/record.ts';
@@ -40,7 +40,10 @@ import type { Directory } from './directory.ts';
 
 /** How long open() waits before checking again whether the running call of Playback.playTo has finished. */
 const HOST_PAUSE_MS = 0.1;
-/** The maximum number of times that open() plays to the tail while other threads keep appending. */
+/**
+ * The maximum number of times that open() plays to the tail while other threads keep appending. For the gain,
+ * see `tangolog bench waits`, row "join: first get".
+ */
 const PASSES_MAX = 4;
 
 export interface HostedObject extends NewObject<unknown> {
@@ -54,10 +57,13 @@ export interface HostedObject extends NewObject<unknown> {
 /** Who opens an object: the application, one of its upgrade steps, or the library for a hidden object. */
 export type Opener = 'application' | 'step' | 'library';
 
-/** The dependencies of HostedObjects. */
-export interface HostingContext extends ThreadContext {
+interface HostingContext extends ThreadBasics {
   readonly directory: Directory;
   readonly sessions: Sessions;
+}
+
+interface OpenerContext extends HostingContext, Pick<ThreadContext, 'priority' | 'run' | 'sync'> {
+  readonly hosted: HostedObjects;
   readonly checkpointer: Pick<Checkpointer, 'waitUntilIdle'>;
   readonly compaction: Pick<Compaction, 'onViewOpened'>;
   readonly quota: Pick<DataQuota, 'objectCreated'>;
@@ -69,28 +75,16 @@ export interface HostingContext extends ThreadContext {
 
 export type ObjectEntry = Pick<ObjectBinding, 'id' | 'name' | 'options'>;
 
+/** The open objects of this thread, and temporary views of the other objects. */
 export class HostedObjects {
   readonly #context: HostingContext;
   /** The classes known to this thread, by type name. */
-  readonly #types: Map<string, ObjectType<unknown>>;
+  readonly types: Map<string, ObjectType<unknown>>;
   readonly byId = new Map<ObjectId, HostedObject>();
-  #hasEndedOpen = false;
-  readonly #opening = new Map<string, Promise<unknown>>();
-  /** The objects that are being replayed. After a rename, calls for two names can reach the same object. */
-  readonly #replaying = new Map<ObjectId, Promise<unknown>>();
 
   constructor(context: HostingContext, types: readonly ObjectType<unknown>[]) {
     this.#context = context;
-    this.#types = new Map(types.map((type) => [typeNameOf(type), type]));
-  }
-
-  get isOpening(): boolean {
-    return this.#opening.size > 0;
-  }
-
-  /** Whether this thread is opening an object, and no earlier call of open() has ended. */
-  get isOpeningFirst(): boolean {
-    return !this.#hasEndedOpen && this.isOpening;
+    this.types = new Map(types.map((type) => [typeNameOf(type), type]));
   }
 
   /**
@@ -104,7 +98,7 @@ export class HostedObjects {
 
   typeOf(object: ObjectId): ObjectType<unknown> | undefined {
     const named = this.#context.directory.objectOf(object);
-    return named === undefined ? undefined : this.#types.get(named.type);
+    return named === undefined ? undefined : this.types.get(named.type);
   }
 
   /** Called when the directory reports a drop. Releases the view and makes later calls on the object fail. */
@@ -136,6 +130,58 @@ export class HostedObjects {
     const entry = directory.entries.get(from);
     const durability = commitIn(entry && this.byId.get(entry.id)?.options);
     await directory.rename(from, to, client.memory.sequencer.trimMark(), durability);
+  }
+
+  /** Returns the view of an open object, or undefined if the object is not open or has failed. */
+  healthy(object: ObjectId): ObjectPlayer | undefined {
+    const player = this.#context.playback.players.get(object) as ObjectPlayer | undefined;
+    const hosted = this.byId.get(object)?.player;
+    return hosted?.failure() === undefined ? player : undefined;
+  }
+
+  /** Creates a temporary view for an object that is not open in this thread, or whose view has failed. */
+  detached(object: ObjectId): Player {
+    const known = this.typeOf(object);
+    // Only record the changes if the class is unknown, or if the open view has failed, as a new one would.
+    if (known === undefined || this.byId.has(object)) return this.recorded(object);
+    // The object may still belong to an older version. Only opening it may raise its version.
+    if (versionOfClass(known)) return this.recorded(object);
+    try {
+      const name = this.#context.directory.objectOf(object)?.name ?? '';
+      return detachedObject(known, object, name).player;
+    } catch {
+      // The class cannot be instantiated without its options.
+      return this.recorded(object);
+    }
+  }
+
+  /** Creates a temporary view that records the object's changes without applying them. */
+  recorded(object: ObjectId): Player {
+    return new RecordedHistory(this.#context.directory.objectOf(object)?.refers);
+  }
+}
+
+/** Opens objects: creates them in the directory if necessary, and replays them into new views. */
+export class ObjectOpener {
+  readonly #context: OpenerContext;
+  readonly #hosted: HostedObjects;
+  #hasEndedOpen = false;
+  readonly #opening = new Map<string, Promise<unknown>>();
+  /** The objects that are being replayed. After a rename, calls for two names can reach the same object. */
+  readonly #replaying = new Map<ObjectId, Promise<unknown>>();
+
+  constructor(context: OpenerContext) {
+    this.#context = context;
+    this.#hosted = context.hosted;
+  }
+
+  get isOpening(): boolean {
+    return this.#opening.size > 0;
+  }
+
+  /** Whether this thread is opening an object, and no earlier call of open() has ended. */
+  get isOpeningFirst(): boolean {
+    return !this.#hasEndedOpen && this.isOpening;
   }
 
   /** Opens an object, creating it if needed. Returns the same instance until that is dropped or replaced. */
@@ -171,34 +217,6 @@ export class HostedObjects {
     }
   }
 
-  /** Returns the view of an open object, or undefined if the object is not open or has failed. */
-  healthy(object: ObjectId): ObjectPlayer | undefined {
-    const player = this.#context.playback.players.get(object) as ObjectPlayer | undefined;
-    const hosted = this.byId.get(object)?.player;
-    return hosted?.failure() === undefined ? player : undefined;
-  }
-
-  /** Creates a temporary view for an object that is not open in this thread, or whose view has failed. */
-  detached(object: ObjectId): Player {
-    const known = this.typeOf(object);
-    // Only record the changes if the class is unknown, or if the open view has failed, as a new one would.
-    if (known === undefined || this.byId.has(object)) return this.recorded(object);
-    // The object may still belong to an older version. Only opening it may raise its version.
-    if (versionOfClass(known)) return this.recorded(object);
-    try {
-      const name = this.#context.directory.objectOf(object)?.name ?? '';
-      return detachedObject(known, object, name).player;
-    } catch {
-      // The class cannot be instantiated without its options.
-      return this.recorded(object);
-    }
-  }
-
-  /** Creates a temporary view that records the object's changes without applying them. */
-  recorded(object: ObjectId): Player {
-    return new RecordedHistory(this.#context.directory.objectOf(object)?.refers);
-  }
-
   async #open<O>(type: ObjectType<O>, name: string, options: unknown, opener: Opener): Promise<O> {
     const directory = this.#context.directory;
     const typeName = typeNameOf(type);
@@ -211,7 +229,7 @@ export class HostedObjects {
       this.#context.quota.objectCreated();
     }
     checkType(name, typeName, entry.type);
-    const known = this.byId.get(entry.id);
+    const known = this.#hosted.byId.get(entry.id);
     if (known !== undefined) {
       if (!fits(known, type, options, opener)) {
         if (!known.isProvisional) throw mismatchError(known, type, options);
@@ -245,9 +263,16 @@ export class HostedObjects {
       this.#context.sessions.unwatch(object);
       return this.#open(type, name, options, opener);
     }
-    this.byId.set(id, { type, options, name, object, player, isProvisional: opener === 'step' });
-    if (currentName !== name) this.renamed(id, currentName);
-    this.#types.set(typeName, type);
+    this.#hosted.byId.set(id, {
+      type,
+      options,
+      name,
+      object,
+      player,
+      isProvisional: opener === 'step',
+    });
+    if (currentName !== name) this.#hosted.renamed(id, currentName);
+    this.#hosted.types.set(typeName, type);
     this.#context.compaction.onViewOpened(id, count);
     // Play recent entries now, asynchronously, so that the first read does not block for long. Ignore errors
     // here, because that read reports them.
@@ -262,9 +287,9 @@ export class HostedObjects {
     await transactions.transact(() => {});
     await run(checkpointer.waitUntilIdle());
     while (playback.isOccupied || playback.isFrozen) await run(pause(HOST_PAUSE_MS));
-    const hosted = this.byId.get(id);
+    const hosted = this.#hosted.byId.get(id);
     if (hosted?.player !== player || !hosted.isProvisional) return;
-    this.byId.delete(id);
+    this.#hosted.byId.delete(id);
     playback.unhost(id);
     player.fail(replacedError(hosted.name));
     sessions.unwatch(hosted.object);
@@ -402,5 +427,5 @@ function mismatchError(
   if (known.type === type)
     return invalid('options', options, `the same as when this thread first opened ${name}`);
   const text = `the object is open as another class: name=${name}, class=${known.type.name}`;
-  return new TangoError('ERR_TYPE_MISMATCH', text, { object: name });
+  return new TangoError('ERR_TYPE_MISMATCH', `${text}; open it with that class`, { object: name });
 }

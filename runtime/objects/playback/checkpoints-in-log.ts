@@ -1,7 +1,7 @@
 /**
  * Finds and caches the checkpoints in the log. A search reads only the checkpoint records that it has not
  * seen before, and decodes only their summaries. The sections, which locate each object's state, are decoded
- * on demand.
+ * on demand. For the gain, see `tangolog bench growth`, rows "open the next …".
  */
 import {
   CHECKPOINTS_ID,

@@ -48,7 +48,7 @@ function simulate(workSteps: number, removalsMax = STEPS, idleSteps = 0): [numbe
     advance(unplayed);
   };
   const share = new ConsumerShare(
-    { client, priority, play, playback: { isBusy: false } },
+    { client, priority, play, playback: { isBusy: false, position: 0 } },
     STREAM,
     () => idleMs,
   );
@@ -93,9 +93,14 @@ test('a consumer that stops at any point hardly stops the producer', () => {
 
 test('a thread that only peeks takes priority once, and never while it plays the log', () => {
   let requests = 0;
-  const priority = { hasBacklog: true, requestForConsumer: () => requests++, onCommit() {} };
-  const playback = { isBusy: true };
-  const context = { client: { context: { now: () => 0 } }, priority, playback, play() {} };
+  const priority = { requestForConsumer: () => requests++, onCommit() {} };
+  const playback = { isBusy: true, position: 0 };
+  const context = {
+    client: { context: { now: () => 0 }, tail: () => 10_000 },
+    priority,
+    playback,
+    play() {},
+  };
   const share = new ConsumerShare(context as unknown as ShareContext, STREAM, () => 0);
   share.beforePeek();
   assert.is(requests, 0);

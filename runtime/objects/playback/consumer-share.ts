@@ -9,6 +9,9 @@
  * A consumer that is idle or slow in its share is limited by its own work, such as its handlers, and gains
  * little from stopping the producers. Its window then doubles. The number of removals in a share cannot show
  * this, because a garbage collection or a busy machine also reduces it.
+ *
+ * docs/guides/performance.md promises this behaviour. For the gain, see `tangolog bench objects`, row
+ * "queue: push and take".
  */
 import { performance } from '../../../shared-memory/real-time.ts';
 import type { StreamId } from '../records/log.ts';
@@ -22,10 +25,12 @@ const WINDOW_MS_MAX = 256;
 const SLOW_MS = 1;
 /** The growth of the backlog that justifies stopping the producers, which costs them several polls. */
 const GROWTH_MIN = 64;
+/** A thread that is this many positions behind takes priority before it reads the first element. */
+const PEEK_LAG_MIN = 1024;
 
 export type ShareContext = Pick<ThreadContext, 'priority' | 'play'> & {
-  readonly client: Pick<ThreadContext['client'], 'context'>;
-  readonly playback: Pick<ThreadContext['playback'], 'isBusy'>;
+  readonly client: Pick<ThreadContext['client'], 'context' | 'tail'>;
+  readonly playback: Pick<ThreadContext['playback'], 'isBusy' | 'position'>;
 };
 
 interface Share {
@@ -59,8 +64,9 @@ export class ConsumerShare {
    * never removes anything takes priority at most once, because only a removal ends its share. Never throws.
    */
   beforePeek(): void {
-    const { client, playback, priority } = this.#context;
-    if (this.#share !== undefined || playback.isBusy || !priority.hasBacklog) return;
+    const { client, playback } = this.#context;
+    if (this.#share !== undefined || playback.isBusy) return;
+    if (client.tail() - playback.position < PEEK_LAG_MIN) return;
     const nowMs = client.context.now();
     if (nowMs - this.#sinceMs >= this.#windowMs) this.#beginShare(nowMs);
   }

@@ -1,12 +1,15 @@
 /**
  * A timer for idle threads. It limits how far their views fall behind the tail, and runs periodic
- * housekeeping, such as writing a checkpoint that another thread is waiting for.
+ * housekeeping, such as starting a checkpoint that is due.
  */
 import { clearInterval, setInterval, type Timer } from '../../../shared-memory/real-time.ts';
 import type { LogClient, Position } from '../records/log.ts';
 
 const POLL_MS = 100;
-/** How many positions the views may lag. It is large, so that an idle thread uses almost no CPU. */
+/**
+ * How many positions the views may lag. It is large, so that an idle thread uses almost no CPU. For the gain,
+ * see `tangolog bench waits`, row "first get of an idle thread".
+ */
 const LAG_MAX = 2 ** 17;
 /** The number of polls to skip after catching up has failed. The next read reports the error. */
 const POLLS_AFTER_FAILURE = 10;

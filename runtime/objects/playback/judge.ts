@@ -76,7 +76,6 @@ export class Judge {
     // Merge: checkpoints that this playback has reached may be trimmed by now, but their limits still
     // apply.
     this.#checkpoints = this.#checkpoints.with(checkpoints);
-    this.recent.quietFrom = Number.POSITIVE_INFINITY;
   }
 
   hasCheckpointAt(position: Position): boolean {
@@ -101,8 +100,7 @@ export class Judge {
   /**
    * Returns the indexes of the entry's records that abort, or undefined if the log has to be read first (see
    * decide()).
-   * @param isOwn Whether this thread has just appended the entry, and this playback hosts all its open
-   *   objects.
+   * @param isOwn Whether this thread has just appended the entry.
    */
   tryDecide(position: Position, records: Records, isOwn = false): Aborted | undefined {
     let aborted: Set<number> | undefined;
@@ -111,11 +109,6 @@ export class Judge {
       const record = records[index];
       if (record.kind === RecordKind.LARGE) return undefined;
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
-      // An entry's first record needs no comparison if the entry is at its snapshot. If the commit is this
-      // thread's own, it has read only hosted objects, so it suffices that none has an entry in between.
-      const isUnchanged =
-        index === 0 && record.snapshot >= (isOwn ? this.recent.quietFrom : position);
-      if (isUnchanged && !this.#isOutOfBounds(record, position)) continue;
       const isValid = this.#tryCompare(position, records, index, aborted ?? NONE_ABORTED);
       if (isValid === undefined) return undefined;
       isCompared ||= record.snapshot < position;
@@ -123,9 +116,8 @@ export class Judge {
     }
     // Here, only the thread that appended the entry caches the verdict. Others would just contend for the
     // same cache line.
-    if (isCompared && isOwn && !isSingleObjectCommit(records)) {
+    if (isCompared && isOwn)
       this.#client.memory.verdicts.put(position, verdictsOf(records, aborted));
-    }
     return aborted ?? NONE_ABORTED;
   }
 
@@ -272,15 +264,6 @@ function conflictsWithAny(
     if (reads.conflictsWith(records[i]) && !aborted.has(i)) return true;
   }
   return false;
-}
-
-/** Whether the entry is one commit on one object. Any thread that plays it can judge it without the cache. */
-function isSingleObjectCommit(records: Records): boolean {
-  const [record] = records;
-  if (records.length > 1 || record.kind !== RecordKind.COMMIT) return false;
-  const { object } = record.reads[0];
-  const isSameObject = (access: { object: number }): boolean => access.object === object;
-  return record.reads.every(isSameObject) && record.updates.every(isSameObject);
 }
 
 function verdictsOf(records: Records, aborted: Aborted | undefined): boolean[] {

@@ -10,7 +10,19 @@
  */
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { WAKE_STREAM_BITS } from '../../../shared-memory/view-table.ts';
-import { CHECKPOINTS_ID, decodeIndex, decodeSummary } from '../base/checkpoint-index.ts';
+import {
+  CHECKPOINTS_ID,
+  decodeIndex,
+  decodeSummary,
+  type Section,
+} from '../base/checkpoint-index.ts';
+import {
+  headerBytes,
+  isInSlices,
+  StateReader,
+  TABLE_DIGEST,
+  versionOfState,
+} from '../base/object-state.ts';
 import {
   ABORTED,
   COMMITTED,
@@ -22,12 +34,22 @@ import {
 import type { ApplyContext, Player } from '../base/player.ts';
 import { ViewScan } from '../base/view-scan.ts';
 import {
+  damagedPosition,
   EntryLoader,
   isTrimmedError,
   type LoadedBatch,
   recordCountOf,
 } from '../records/entry-loader.ts';
-import { type LogClient, type Position, type Procedure, pause, TimeSlice } from '../records/log.ts';
+import { partAt, readParts } from '../records/large-record.ts';
+import {
+  type LogClient,
+  type Position,
+  type Procedure,
+  pause,
+  type StreamId,
+  StreamReader,
+  TimeSlice,
+} from '../records/log.ts';
 import {
   type ObjectId,
   type RecordBatch,
@@ -39,20 +61,26 @@ import { isUnchanged } from '../records/trimmed-range.ts';
 import { checkpointsInLog, forgetSections, sectionsOf } from './checkpoints-in-log.ts';
 import { Judge } from './judge.ts';
 import { type Aborted, EMPTY_ENTRY, NONE_ABORTED, retainedBytes } from './recent-entries.ts';
-import { readStates } from './state-restorer.ts';
-import {
-  isLongPlayback,
-  isRestoreWorthwhile,
-  ObjectStreams,
-  positionsOf,
-} from './stream-positions.ts';
+import { loadTable } from './table-loader.ts';
 
 /** The polling interval while waiting for another pass to finish. */
 const PASS_POLL_MS = 0.05;
 /** The number of records between two checks of the clock. A position without records counts as one. */
 const RECORDS_PER_CLOCK_CHECK = 16;
-/** Playback is far behind at this many positions, or at this many per hosted stream if that is more. */
+/**
+ * From this many positions on, or this many per hosted stream if that is more, playback restores a checkpoint
+ * or follows backpointers. For the gain, see `tangolog bench waits`, row "first get of an idle thread".
+ */
 const [FAR, FAR_PER_STREAM] = [4096, 64];
+/** Reading this many bytes of a checkpoint takes as long as playing one entry. */
+const BYTES_PER_ENTRY = 64;
+/**
+ * If the hosted streams occupy more than this share of the positions, a scan is faster than backpointers. For
+ * their gain, see `tangolog bench growth`, row "open a tiny map changed just now among N entries".
+ */
+const DENSE_SHARE = 0.3;
+/** The number of entries from which isFarFrom() is true. */
+const LONG_PLAYBACK_ENTRIES = 256;
 
 export class Playback {
   readonly #client: LogClient;
@@ -215,7 +243,12 @@ export class Playback {
 
   /** Whether playing up to `end` would take long. Its threshold is lower than FAR. */
   isFarFrom(end: Position): boolean {
-    return isLongPlayback(this.#client, this.#streams, { from: this.position, limit: end });
+    const { sequencer } = this.#client.memory;
+    for (let at = this.position, left = LONG_PLAYBACK_ENTRIES; left > 0; left--) {
+      at = sequencer.nextCandidate(this.#streams, at, end) + 1;
+      if (at > end) return false;
+    }
+    return true;
   }
 
   /** Skips the entries of other streams, as far as the sequencer's memory identifies them. */
@@ -235,7 +268,7 @@ export class Playback {
       return yield* this.#scan(end);
     const isRestoreCheaper = isInFile
       ? memory.views.stateBytes() <= memory.usage.bytesSince(this.position) / 2
-      : isRestoreWorthwhile(memory.views.stateBytes(), entries);
+      : memory.views.stateBytes() <= entries * BYTES_PER_ENTRY;
     const mayJump = this.#listener.mayJump() && isRestoreCheaper;
     if (mayJump && (yield* this.#jump(Math.min(end, this.#coveredMax)))) return;
     // Backpointers are unnecessary where #skipUnhosted() can skip entries. It cannot skip the entries that
@@ -243,10 +276,7 @@ export class Playback {
     const mayScanParts = isInFile && entries > this.#streams.size;
     if (!mayScanParts && memory.sequencer.grantRingCovers(this.position))
       return yield* this.#scan(end);
-    const positions = yield* positionsOf(this.#client, this.#streams, {
-      from: this.position,
-      limit: end,
-    });
+    const positions = yield* this.#hostedPositions(end);
     if (positions === undefined) return yield* this.#scan(end);
     const timeSlice = new TimeSlice(this.#client.context, RECORDS_PER_CLOCK_CHECK);
     for (const position of positions) {
@@ -254,6 +284,26 @@ export class Playback {
       if (timeSlice.isOver(yield* this.#playNext())) yield* timeSlice.next();
     }
     this.position = end;
+  }
+
+  /**
+   * Follows the backpointers of the hosted streams, and returns their unplayed positions below `end` in
+   * order. Returns undefined if they exceed DENSE_SHARE, or if the file is damaged above `end`.
+   */
+  *#hostedPositions(end: Position): Procedure<Position[] | undefined> {
+    const countMax = DENSE_SHARE * (end - this.position);
+    const positions = new Set<Position>();
+    for (const stream of [...this.#streams.keys()]) {
+      const reader = new StreamReader(this.#client, stream, this.position);
+      try {
+        if (!(yield* reader.syncUpTo(countMax - positions.size))) return undefined;
+      } catch (error) {
+        if ((damagedPosition(error) ?? -1) >= end) return undefined;
+        throw error;
+      }
+      for (const position of reader.takeKnown(end)) positions.add(position);
+    }
+    return [...positions].sort((a, b) => a - b);
   }
 
   *#scan(end: Position): Procedure<void> {
@@ -404,14 +454,24 @@ export class Playback {
       }
       try {
         const sections = yield* sectionsOf(this.#client, this.loader, found.position);
-        const runObjectCode = <T>(body: () => T): T => this.#runObjectCode(body);
         const timeSlice = new TimeSlice(this.#client.context);
-        const reading = { client: this.#client, loader: this.loader, timeSlice, runObjectCode };
-        const restore = yield* readStates(reading, this.players, sections);
+        const states: [ObjectId, Player, restore: () => void][] = [];
+        for (const [object, player] of this.players) {
+          const section = sections.get(object);
+          if (section)
+            states.push([object, player, yield* this.#readState(player, section, timeSlice)]);
+        }
         // Only AFTER the read has succeeded: these checkpoints may lack verdicts for the skipped positions.
         this.judge.learnAll(all);
         // Restore all views or none. Every state was read first, because a trim can interrupt the reading.
-        this.#runObjectCode(() => restore((object) => this.#beforeViewChange(object)));
+        this.#runObjectCode(() => {
+          for (const [object, player, restore] of states) {
+            this.#beforeViewChange(object);
+            restore();
+            // Another thread may have changed the object in an entry that was skipped.
+            player.writer = undefined;
+          }
+        });
         this.position = found.covered;
         return true;
       } catch (error) {
@@ -420,6 +480,37 @@ export class Playback {
         before = found.position;
       }
     }
+  }
+
+  /** Reads a state without changing the view, and returns a function that restores it. Throws ERR_TRIMMED. */
+  *#readState(player: Player, section: Section, timeSlice: TimeSlice): Procedure<() => void> {
+    const { loader } = this;
+    const { bytes, parts, digest } = section;
+    if (timeSlice.isOver()) yield* timeSlice.next();
+    if (digest === TABLE_DIGEST) {
+      const table = yield* loadTable(this.#client, loader, section);
+      const restoring = this.#runObjectCode(() => player.restoringTable?.(table));
+      if (restoring === undefined) return () => player.restore(table);
+      const steps = restoring.steps[Symbol.iterator]();
+      while (!this.#runObjectCode(() => steps.next().done))
+        if (timeSlice.isOver()) yield* timeSlice.next();
+      return () => restoring.end();
+    }
+    const first = yield* partAt(loader, parts[0]);
+    if (!player.restoring || !isInSlices(first) || first.length < headerBytes(first[0])) {
+      const state = yield* readParts(loader, parts, bytes);
+      return () => player.restore(state);
+    }
+    const restoring = player.restoring(versionOfState(first));
+    const reader = new StateReader();
+    for (const position of parts) {
+      for (const slice of reader.read(yield* partAt(loader, position))) {
+        this.#runObjectCode(() => restoring.take(slice));
+        if (timeSlice.isOver()) yield* timeSlice.next();
+      }
+    }
+    reader.checkEnd();
+    return () => restoring.end();
   }
 
   /** Skips the trimmed positions. Returns false if there are none, or if they may affect a hosted view. */
@@ -436,5 +527,20 @@ export class Playback {
   /** Call BEFORE a view changes or is removed, so that checkpoints and digests can capture it first. */
   #beforeViewChange(object: ObjectId): void {
     for (const views of this.#viewScans) views.beforeChange(object);
+  }
+}
+
+/**
+ * The streams of a set of objects, with reference counts. A new object may reuse a dropped object's stream.
+ */
+class ObjectStreams extends Map<StreamId, number> {
+  add(stream: StreamId): void {
+    this.set(stream, (this.get(stream) ?? 0) + 1);
+  }
+
+  remove(stream: StreamId): void {
+    const others = (this.get(stream) ?? 0) - 1;
+    if (others > 0) this.set(stream, others);
+    else this.delete(stream);
   }
 }

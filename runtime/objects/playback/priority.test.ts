@@ -13,9 +13,9 @@ interface TwoThreads {
   readonly other: Priority;
   readonly views: ViewTable;
   /** Makes the other thread yield, calling `each` after every pause. Returns the number of pauses. */
-  looks(each?: () => void): number;
-  /** Advances the tail by `count` positions. */
-  append(count?: number): void;
+  polls(each?: () => void): number;
+  /** Advances the tail by one position. */
+  append(): void;
 }
 
 /**
@@ -46,19 +46,19 @@ function twoThreads(): TwoThreads {
     loser: threadOf(1),
     other,
     views: client.memory.views,
-    append: (count = 1) => {
-      tail += count;
+    append: () => {
+      tail++;
     },
-    looks: (each = () => {}) => {
-      let looks = 0;
+    polls: (each = () => {}) => {
+      let polls = 0;
       const waiting = other.waitForPriority();
       for (let step = waiting.next(AFTER_PAUSE); !step.done; step = waiting.next(AFTER_PAUSE)) {
         if (!('pauseMs' in step.value)) throw new Error('expected only pauses');
         now += step.value.pauseMs;
-        looks++;
+        polls++;
         each();
       }
-      return looks;
+      return polls;
     },
   };
 }
@@ -66,14 +66,14 @@ function twoThreads(): TwoThreads {
 priorityTests(
   'a transaction that loses twice gets priority, which lasts briefly after it commits',
   () => {
-    const { loser, other, looks, append } = twoThreads();
+    const { loser, other, polls, append } = twoThreads();
     loser.onConflict(1, 7);
     assert.not(other.mustYield, 'most succeed the second time');
     loser.onConflict(2, 7);
     assert.ok(other.mustYield);
     assert.not(loser.mustYield);
     let waited = 0;
-    const all = looks(() => {
+    const all = polls(() => {
       append();
       if (++waited === 30) loser.onCommit();
     });
@@ -83,36 +83,21 @@ priorityTests(
 );
 
 priorityTests('priority ends as soon as its thread is idle', () => {
-  const { loser, looks } = twoThreads();
+  const { loser, polls } = twoThreads();
   loser.onConflict(2, 7);
   loser.onCommit();
-  assert.is(looks(), 0);
+  assert.is(polls(), 0);
   loser.onConflict(2, 7);
   assert.is(
-    looks(() => loser.onCommit()),
+    polls(() => loser.onCommit()),
     1,
   );
   loser.onConflict(2, 7);
   assert.is(
-    looks(() => loser.end()),
+    polls(() => loser.end()),
     1,
     'it has given up',
   );
-});
-
-priorityTests('a lagging thread gets priority after one loss, or if it cannot catch up', () => {
-  const { loser, other, append } = twoThreads();
-  append(1000);
-  loser.onPlayed(1001);
-  assert.not(other.mustYield, 'it catches up');
-  loser.onPlayed(1000);
-  assert.ok(other.mustYield);
-  loser.end();
-  loser.onConflict(1, 7);
-  assert.ok(other.mustYield);
-  loser.end();
-  loser.onPlayed(1001);
-  assert.ok(other.mustYield, 'it has just had a conflict');
 });
 
 priorityTests(
@@ -130,19 +115,19 @@ priorityTests(
 );
 
 priorityTests('no thread waits forever, or for a dead thread', () => {
-  const { loser, other, looks, views } = twoThreads();
+  const { loser, other, polls, views } = twoThreads();
   for (const [conflicts, most] of [
     [2, 1000],
     [4, 10_000],
   ]) {
     loser.onConflict(conflicts, 7);
-    const all = looks();
+    const all = polls();
     assert.ok(all > most / 10 && all < most, `polls: ${all}`);
     assert.not(other.mustYield, 'the next change does not wait again');
   }
   views.takePriority(9, ANY_STREAM, () => true);
   assert.ok(other.mustYield);
-  assert.is(looks(), 0);
+  assert.is(polls(), 0);
   other.onConflict(2, 7);
   assert.is(views.owner(AdvisoryLock.PRECEDENCE), 2, 'another thread takes its place');
 });
@@ -150,33 +135,13 @@ priorityTests('no thread waits forever, or for a dead thread', () => {
 priorityTests(
   'a thread that catches up delays each change briefly, a limited number of times',
   () => {
-    const { loser, looks } = twoThreads();
+    const { loser, polls } = twoThreads();
     loser.requestCatchUp();
-    const all = Array.from({ length: 21 }, () => looks());
+    const all = Array.from({ length: 21 }, () => polls());
     const isShort = all.slice(0, 20).every((each) => each > 1 && each < 100);
     assert.ok(isShort && all[20] === 0, `polls: ${all}`);
     loser.end();
   },
 );
-
-priorityTests('a thread with a long backlog slows other threads but does not stop them', () => {
-  const { loser, looks, append } = twoThreads();
-  append(20_000);
-  for (const ask of [() => loser.onPlayed(20_000), () => loser.onConflict(1, ANY_STREAM)]) {
-    ask();
-    const waited = looks();
-    assert.ok(waited > 1 && waited < 100, `polls: ${waited}`);
-    loser.end();
-  }
-});
-
-priorityTests('a repeatedly losing transaction gets priority once it has caught up', () => {
-  const { loser, looks, append } = twoThreads();
-  append(20_000);
-  loser.onConflict(2, 7);
-  assert.ok(looks() < 100, 'not during the backlog');
-  loser.onPlayed(20_000);
-  assert.ok(looks() > 100, 'afterwards the others wait for it');
-});
 
 priorityTests.run();

@@ -1,15 +1,14 @@
 /**
  * Gives a thread priority, so that transactions on a contended object do not keep aborting each other. A
- * transaction gets priority for the object after two conflicts, or after one if its thread is far behind.
- * Other threads that change the object wait, and play the new entries meanwhile. The transaction's thread
- * keeps the priority briefly after succeeding, because a handover costs as much as many changes. If the
- * conflicts continue, the transaction gets priority over all threads, so that a large transaction can succeed
- * among small ones.
+ * transaction gets priority for the object after two conflicts. Other threads that change the object wait,
+ * and play the new entries meanwhile. If the conflicts continue, the transaction gets priority over all
+ * threads, so that a large transaction can succeed among small ones. For the gain, see
+ * `tangolog bench object-increment`, row "increment". Priority is advisory and never affects correctness, and
+ * every wait is bounded. It applies only among the threads of one process.
  *
- * A thread with a long backlog does not get priority, because playing the backlog may take hundreds of
- * milliseconds. If it cannot catch up, for example because the JIT has not optimized its code yet, it asks
- * the other threads to slow down: each of their changes then waits briefly. Priority is advisory and never
- * affects correctness, and every wait is bounded. It applies only among the threads of one process.
+ * A thread that opens an object may be unable to catch up, because the JIT has not optimized its code yet. It
+ * asks the other threads to slow down: each of their changes then waits briefly. For the gain, see
+ * `tangolog bench waits`, row "join: all of it".
  *
  * The consumer of a queue also takes priority, if producers outrun it (consumer-share.ts). Other consumers do
  * not wait for it. The consumer ends its priority itself, unless it is idle for GRACE_MS.
@@ -23,20 +22,20 @@ import { running } from '../base/running.ts';
 import { type LogClient, type Procedure, pause, type StreamId } from '../records/log.ts';
 import type { Playback } from './playback.ts';
 
-/** The conflicts after which a transaction gets priority for one object, and priority over all threads. */
+/**
+ * The conflicts after which a transaction gets priority for one object, and priority over all threads.
+ * priority.test.ts checks that the writers of other objects continue until then.
+ */
 const CONFLICTS_MAX = 2;
 const CONFLICTS_BEFORE_EXCLUSIVE = 4;
-/** A thread that is this many positions behind would probably conflict again. */
-const FAR_BEHIND = 64;
-/** With this many positions to play, catching up takes too long to stop other threads for it. */
-const BACKLOG = 1024;
-/** For this long after a conflict, a thread that is far behind asks for priority even if its lag shrinks. */
-const CONTESTED_MS = 200;
 /** How long other threads wait for a transaction that has priority for one object. */
 const STREAM_WAIT_MS_MAX = 100;
 /** How long other threads wait for a transaction that has priority over all threads. */
 const EXCLUSIVE_WAIT_MS_MAX = 1000;
-/** How long a thread keeps its priority after succeeding. */
+/**
+ * How long a thread keeps its priority after succeeding, because a handover costs as much as many changes.
+ * For the gain, see `tangolog bench object-increment`, row "increment" with 4 threads.
+ */
 const GRACE_MS = 2;
 /** How long each change waits for a thread that is catching up, and how many changes in a row wait. */
 const CATCH_UP_MS_MAX = 5;
@@ -57,10 +56,6 @@ export class Priority {
   readonly #client: LogClient;
   readonly #playback: Pick<Playback, 'position' | 'tryPlayTo'>;
   #hasRequested = false;
-  /** The time at which CONTESTED_MS will have passed since the last conflict. */
-  #contestedUntilMs = 0;
-  /** The stream for which a retried transaction gets priority once its thread has played its backlog. */
-  #postponed: StreamId | undefined;
   /** The number of consecutive changes that have waited for a thread that is catching up. */
   #waitedChanges = 0;
   #consumedMs = Number.NEGATIVE_INFINITY;
@@ -72,15 +67,6 @@ export class Priority {
     this.#playback = playback;
   }
 
-  /** The number of positions that this thread has yet to play. */
-  get behind(): number {
-    return this.#client.tail() - this.#playback.position;
-  }
-
-  get hasBacklog(): boolean {
-    return this.behind >= BACKLOG;
-  }
-
   /** Whether a consumer of `stream` has priority, or any thread has priority and has not succeeded yet. */
   isTakenFor(stream: StreamId): boolean {
     const { views } = this.#client.memory;
@@ -90,26 +76,8 @@ export class Priority {
 
   /** Reports that a transaction has had its `conflicts`-th conflict, caused by a change in `stream`. */
   onConflict(conflicts: number, stream: StreamId): void {
-    this.#contestedUntilMs = this.#client.context.now() + CONTESTED_MS;
-    if (conflicts < CONFLICTS_MAX && this.behind < FAR_BEHIND) return;
-    const requestedStream = conflicts < CONFLICTS_BEFORE_EXCLUSIVE ? stream : ANY_STREAM;
-    if (!this.hasBacklog) return this.#request(requestedStream);
-    this.#postponed = conflicts < CONFLICTS_MAX ? undefined : requestedStream;
-    this.requestCatchUp();
-  }
-
-  /**
-   * Call after playing the log for a while. Makes a postponed request for priority. Otherwise asks for
-   * priority if the thread is far behind, and either has had a recent conflict or has not reduced its lag.
-   * With a backlog, it only asks the other threads to slow down.
-   * @param before How far behind the thread was before playing.
-   */
-  onPlayed(before = Number.POSITIVE_INFINITY): void {
-    if (this.#postponed !== undefined) return this.#request(this.#postponed);
-    const isContested = this.#client.context.now() < this.#contestedUntilMs;
-    if (this.behind < Math.max(isContested ? 0 : before, FAR_BEHIND)) return;
-    if (this.hasBacklog) this.requestCatchUp();
-    else this.#request(this.streams.length === 1 ? this.streams[0] : ANY_STREAM);
+    if (conflicts >= CONFLICTS_MAX)
+      this.#request(conflicts < CONFLICTS_BEFORE_EXCLUSIVE ? stream : ANY_STREAM);
   }
 
   /** Reports that the transaction has succeeded. Its thread keeps any priority briefly. */
@@ -120,7 +88,7 @@ export class Priority {
     this.#hasRequested = false;
   }
 
-  /** Asks the other threads to slow down while this thread plays its backlog. */
+  /** Asks the other threads to slow down while this thread catches up. */
   requestCatchUp(): void {
     this.#request(CATCHING_UP);
   }
@@ -146,7 +114,6 @@ export class Priority {
   end(): void {
     const { incarnation, memory } = this.#client;
     if (this.#hasRequested) memory.views.unlock(AdvisoryLock.PRECEDENCE, incarnation);
-    this.#postponed = undefined;
     this.#hasRequested = false;
   }
 
@@ -220,7 +187,6 @@ export class Priority {
   #request(stream: number): void {
     const { incarnation, memory } = this.#client;
     this.#hasRequested = true;
-    if (stream !== CATCHING_UP) this.#postponed = undefined;
     // Take over from a thread that has already succeeded, or has died.
     memory.views.takePriority(incarnation, stream, (holder) => holder > 0 && this.#isAlive(holder));
   }

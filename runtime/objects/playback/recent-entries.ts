@@ -1,4 +1,7 @@
-/** A cache of the entries played last, with their verdicts. It is usually enough to judge a commit. */
+/**
+ * A cache of the entries played last, with their verdicts. It is usually enough to judge a commit. For the
+ * gain, see `tangolog bench object-threads`, row "keys of their own".
+ */
 import type { Position } from '../records/log.ts';
 import { type BatchRecord, RecordKind } from '../records/record.ts';
 
@@ -22,8 +25,6 @@ export const EMPTY_ENTRY: JudgedEntry = { records: [], aborted: NONE_ABORTED, by
  */
 const ENTRIES_MAX = 256;
 const BYTES_MAX = 32 * 1024;
-/** put() skips the check of BYTES_MAX for an entry up to this size: ENTRIES_MAX such entries fit in it. */
-const SHORT_BYTES_MAX = BYTES_MAX / ENTRIES_MAX;
 
 export class RecentEntries {
   /** Allocated with the first entry, because many playbacks never play one. */
@@ -32,8 +33,6 @@ export class RecentEntries {
   #bytes = 0;
   /** Entries below this position have been evicted. */
   #oldest: Position = 0;
-  /** The hosted objects have no entry between this position and the position of the playback. */
-  quietFrom: Position = Number.POSITIVE_INFINITY;
 
   get(position: Position): JudgedEntry | undefined {
     const at = position % ENTRIES_MAX;
@@ -42,14 +41,13 @@ export class RecentEntries {
 
   /** Caches the entry at `position`. Pass EMPTY_ENTRY if the position holds no object records. */
   put(position: Position, entry: JudgedEntry): void {
-    if (entry !== EMPTY_ENTRY) this.quietFrom = position + 1;
     const at = position % ENTRIES_MAX;
     this.#positions ??= new Float64Array(ENTRIES_MAX).fill(-1);
     this.#positions[at] = position;
     this.#bytes += entry.bytes - (this.#entries[at]?.bytes ?? 0);
     this.#entries[at] = entry;
     // Retain the newest entry, however large: every concurrent commit has to be compared with it.
-    if (this.#bytes > BYTES_MAX && entry.bytes > SHORT_BYTES_MAX) this.#forgetBelow(position);
+    if (this.#bytes > BYTES_MAX) this.#forgetBelow(position);
   }
 
   #forgetBelow(last: Position): void {

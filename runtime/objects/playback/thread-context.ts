@@ -1,4 +1,4 @@
-/** The per-thread components that all objects of a thread share. Views implements this interface. */
+/** The basic services of a thread, which views.ts provides. Each component picks the services it needs. */
 import type { LogClient, MailboxLink, OpenState, Position, Procedure } from '../records/log.ts';
 import type { Holds } from './holds.ts';
 import type { Playback } from './playback.ts';
@@ -23,6 +23,9 @@ export interface ThreadContext {
   /** See MailboxLink.syncStore(). */
   readonly syncStore: () => void;
 }
+
+/** The services that nearly every component needs. */
+export type ThreadBasics = Pick<ThreadContext, 'client' | 'link' | 'openState' | 'playback'>;
 
 /** The methods of the thread's link that objects use to run procedures and to wait for them. */
 export type ViewsLink = Omit<

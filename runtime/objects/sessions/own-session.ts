@@ -10,8 +10,7 @@
  * The session word holds the number of the thread's current session, and its heartbeat (view-table.ts).
  *
  * Changes are rejected until the application has been notified of the loss. None is rejected if the session
- * held nothing, for example if the thread was only waiting for a lock. In this file, a hold is a granted
- * resource (SessionHold), not a position that must not be trimmed.
+ * held nothing, for example if the thread was only waiting for a lock.
  */
 
 import { AsyncResource } from 'node:async_hooks';
@@ -45,18 +44,18 @@ export class OwnSession {
   /** True once something was requested under this session. Only this class assigns the field. */
   isUsed = false;
   #hasLeft = false;
-  /** The number of holds granted under the current session and not yet released. */
+  /** The number of resources granted under the current session and not yet released. */
   #held = 0;
-  /** The number of lost holds that the application has neither been notified of nor released. */
+  /** The number of lost resources that the application has neither been notified of nor released. */
   #unreported = 0;
-  /** The number of sessions lost while they had holds. A change of a lower generation is rejected. */
+  /** The number of sessions lost while they had resources. A change of a lower generation is rejected. */
   losses = 0;
   /**
    * The session generation: the number of losses that the application has been notified of. A call reads it
    * on entry, and its change is rejected if `losses` is greater by the time of the append.
    */
   term = 0;
-  /** The holds whose `signal` is in use. They are aborted when the session is lost. */
+  /** The resources whose `signal` is in use. They are aborted when the session is lost. */
   readonly signalled = new Set<SessionHold>();
 
   /** @param processes The process table, if several processes share the log. */
@@ -94,7 +93,7 @@ export class OwnSession {
     this.isUsed = false;
   }
 
-  /** Called when the log ends without a close() in this thread. All holds are lost. */
+  /** Called when the log ends without a close() in this thread. All resources are lost. */
   logEnded(): void {
     if (this.#hasLeft) return;
     this.leave();
@@ -128,7 +127,7 @@ export class OwnSession {
     return new SessionHold(this, session, isGone);
   }
 
-  /** Records a release. Once all lost holds have been released, their loss counts as reported. */
+  /** Records a release. Once all lost resources have been released, their loss counts as reported. */
   givenBack(hold: SessionHold): void {
     this.signalled.delete(hold);
     if (hold.session === this.#id) this.#held--;
@@ -225,7 +224,7 @@ export class SessionHold {
     return this.#isGone();
   }
 
-  /** Aborted with ERR_SESSION_EXPIRED if the hold is lost with the session. A release does not abort it. */
+  /** Aborted with ERR_SESSION_EXPIRED if the session is lost before the resource is released. */
   get signal(): AbortSignal {
     const hadSignal = this.#controller !== undefined;
     this.#controller ??= new AbortController();
@@ -236,10 +235,10 @@ export class SessionHold {
     return this.#controller.signal;
   }
 
-  /** Releases the hold. Calling it again has no effect. */
+  /** Releases the resource. Calling it again has no effect. */
   giveBack(): void {
     if (this.#isReleased) return;
-    // If the hold is already lost, abort the signal now, so that a later access shows the loss.
+    // If the resource is already lost, abort the signal now, so that a later access shows the loss.
     if (!this.isLive) void this.signal;
     this.#isReleased = true;
     this.#own.givenBack(this);
