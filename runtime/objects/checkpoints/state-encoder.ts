@@ -11,7 +11,8 @@ import { type Procedure, TimeSlice } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { nextBackgroundSlice } from './read-priority.ts';
 
-export interface CheckpointContext extends ThreadContext {
+export interface CheckpointContext
+  extends Pick<ThreadContext, 'client' | 'link' | 'playback' | 'holds'> {
   /** See HostedObjects. */
   readonly hosted: {
     all(): ObjectId[];

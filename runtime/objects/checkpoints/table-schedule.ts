@@ -22,7 +22,7 @@ const IDLE_POLLS = 2;
 const PLAYS_PER_CHECKPOINT = 4;
 
 export class TableSchedule {
-  readonly #context: ThreadContext;
+  readonly #context: Pick<ThreadContext, 'client' | 'playback'>;
   readonly #views: LargeViews;
   readonly #garbage: LogGarbage;
   /** The bytes that this thread had appended when play() was last called. */
@@ -30,7 +30,11 @@ export class TableSchedule {
   #tail: Position = -1;
   #idlePolls = 0;
 
-  constructor(context: ThreadContext, views: LargeViews, garbage: LogGarbage) {
+  constructor(
+    context: Pick<ThreadContext, 'client' | 'playback'>,
+    views: LargeViews,
+    garbage: LogGarbage,
+  ) {
     this.#context = context;
     this.#views = views;
     this.#garbage = garbage;

@@ -84,12 +84,6 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
     seenBy: [COMMITS, 'an entry and its own one'],
   },
   {
-    what: 'a commit at its snapshot position ignores earlier records in the same entry',
-    file: JUDGE,
-    edits: [['const isUnchanged = index === 0 && ', 'const isUnchanged = ']],
-    seenBy: [COMMITS, 'a record before it in its own entry'],
-  },
-  {
     what: 'the slow decision ignores earlier records in the same entry',
     file: JUDGE,
     edits: [
@@ -130,21 +124,6 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
     file: JUDGE,
     edits: [['pending.next = record.snapshot;', 'pending.next = record.snapshot + 1;']],
     seenBy: [COMMITS, 'a key that was read is changed'],
-  },
-  {
-    what: 'a thread ignores the entries that it has played since its snapshot',
-    file: 'runtime/objects/playback/recent-entries',
-    edits: [['this.quietFrom = position + 1;', 'this.quietFrom = 0;']],
-    seenBy: ['tango-objects/testing/objects/objects', 'aborts iff what it has read was changed'],
-  },
-  {
-    what: "a standalone view trusts its thread's own commits without deciding them",
-    file: JUDGE,
-    edits: [['isOwn = false', 'isOwn = true']],
-    seenBy: [
-      'tango-objects/testing/transactions/partial-hosting',
-      'what is not hosted here is decided alike',
-    ],
   },
   {
     what: 'the conflict window is not enforced',

@@ -46,7 +46,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'every thread that was ever the last writer of an object offers its state',
-    file: 'runtime/objects/playback/state-restorer',
+    file: PLAYBACK,
     edits: [['player.writer = undefined;', '']],
     seenBy: [
       'tango-objects/testing/checkpoints/following',
