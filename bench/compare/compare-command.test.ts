@@ -1,15 +1,19 @@
 /** Tests `tangolog compare` on synthetic runs. */
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../common/text/option-values.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { syntheticRun } from '../report/testing/synthetic-runs.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import type { Point } from '../sweep/trial.ts';
-import { commonPoints } from './common-points.ts';
-import { type CompareOptions, compareFolders, comparePoints } from './compare-command.ts';
+import {
+  type CompareOptions,
+  commonPoints,
+  compareFolders,
+  comparePoints,
+} from './compare-command.ts';
 
 const compare = suite('compare-command');
 const SHAPE = {
@@ -20,12 +24,6 @@ const SHAPE = {
 const { file: A } = syntheticRun(SHAPE, 1);
 const { file: B } = syntheticRun(SHAPE, 2);
 
-let folder = '';
-compare.before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'tangolog-compare-'));
-});
-compare.after(() => rm(folder, { recursive: true, force: true }));
-
 /** Returns a copy of the run in which `change` may replace the metrics of each trial. */
 function changed(
   run: RunFile,
@@ -35,21 +33,18 @@ function changed(
   return { ...run, trials };
 }
 
-async function written(name: string, run: unknown): Promise<string> {
-  const path = join(folder, name);
-  await rm(path, { recursive: true, force: true });
-  await mkdir(path);
-  await writeFile(join(path, 'run.json'), typeof run === 'string' ? run : JSON.stringify(run));
-  return path;
+function written(run: unknown): string {
+  const folder = temporaryDirectory();
+  writeFileSync(join(folder, 'run.json'), typeof run === 'string' ? run : JSON.stringify(run));
+  return folder;
 }
 
 /** Resolves to the printed lines and to the message of the UsageError, if one is thrown. */
 async function compared(a: unknown, b: unknown, options: CompareOptions = {}) {
   const lines: string[] = [];
-  const folders = [await written('a', a), await written('b', b)] as const;
   let refusal = '';
   try {
-    await compareFolders(...folders, (line) => lines.push(line), options);
+    await compareFolders(written(a), written(b), (line) => lines.push(line), options);
   } catch (error) {
     assert.instance(error, UsageError);
     refusal = (error as UsageError).message;
@@ -114,7 +109,7 @@ compare('prints in 100 columns', async () => {
   );
   const { lines } = await compared({ ...A, points }, { ...faster, points });
   assert.equal(
-    lines.filter((line) => line.length > 100 && !line.includes(folder)),
+    lines.filter((line) => line.length > 100 && !/^[AB]: /.test(line)),
     [],
   );
   const rows = lines.slice(lines.findIndex((line) => line.startsWith('figure')) + 1);
@@ -128,19 +123,15 @@ compare('prints a ratio without an interval for fewer than 3 repeats', async () 
   assert.not.match(lines.join('\n'), /–/);
 });
 
-compare('warns if the core-to-core latencies differ', async () => {
-  const { lines } = await compared(A, { ...A, coreToCoreNs: 2.5 * A.coreToCoreNs });
-  assert.match(lines.join('\n'), /more than twice as long/);
-});
-
-compare('shows notes that only one run has', async () => {
-  const [first, ...others] = B.trials;
-  const noted = { ...B, trials: [{ ...first, notes: ['The rate was not reached.'] }, ...others] };
-  const { lines } = await compared(A, noted);
-  assert.ok(
-    lines.includes('There are notes in 1 trial of B, for example: The rate was not reached.'),
-  );
-});
+compare(
+  'warns of a different core-to-core latency, and of notes that only one run has',
+  async () => {
+    const trials = B.trials.with(0, { ...B.trials[0], notes: ['The rate was not reached.'] });
+    const { lines } = await compared(A, { ...B, trials, coreToCoreNs: 2.5 * A.coreToCoreNs });
+    assert.match(lines.join('\n'), /more than twice as long/);
+    assert.match(lines.join('\n'), /notes in 1 trial of B, for example: The rate was not reached/);
+  },
+);
 
 compare('compares different machines only with --anyway, and names the difference', async () => {
   const b = { ...B, machine: { ...B.machine, cores: 8 } };
@@ -177,7 +168,7 @@ const REJECTED: Readonly<Record<string, readonly [b: unknown, why: RegExp]>> = {
         knobs: { ...first.knobs, entryBytes: 4096 },
       })),
     },
-    /^no common point: entry-bytes is 64 in A and 4096 in B$/,
+    /no point in common: --entry-bytes is 64 in A and 4096 in B$/,
   ],
 };
 
@@ -191,6 +182,7 @@ for (const [what, [b, why]] of Object.entries(REJECTED)) {
 }
 
 compare('rejects a folder without run.json', async () => {
+  const folder = temporaryDirectory();
   const error = await compareFolders(folder, folder, () => {}).catch((thrown) => thrown);
   assert.instance(error, UsageError);
   assert.match(error.message, /^".*" is not the folder of a sweep: it has no run.json$/);

@@ -5,26 +5,22 @@
  *   rate          1.20 M/s    1.45 M/s    1.21 (1.15–1.27)                  clients=2 window=16
  *   latency p99   12.1 µs     12.4 µs     no difference seen (0.95–1.11)    clients=2 window=16
  */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { Command } from 'commander';
-import { count } from '../../common/text/numbers.ts';
+import { show } from '../../common/arguments.ts';
+import { count, percent } from '../../common/text/numbers.ts';
 import { flagOf, UsageError } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
+import { metricName, showMetric } from '../report/words.ts';
 import { SHARE_MIN } from '../run/other-load.ts';
 import { wrap } from '../run/run-report.ts';
 import { isCoreToCore } from '../sweep/core-to-core.ts';
-import { varyingKnobs } from '../sweep/points.ts';
-import type { RunFile, RunTrial } from '../sweep/run-file.ts';
-import { metricName, showMetric } from '../sweep/sweep-table.ts';
-import type { Point } from '../sweep/trial.ts';
-import {
-  type CommonPoint,
-  checkComparable,
-  commonPoints,
-  machineDifferences,
-  unique,
-} from './common-points.ts';
+import { loadWorkloads } from '../sweep/load-workloads.ts';
+import { RUN_FORMAT, type RunFile, type RunTrial } from '../sweep/run-file.ts';
+import { type KnobValue, type Point, varyingKnobs } from '../sweep/trial.ts';
+import { pointOf } from '../workloads/workload.ts';
 import { type Ratio, REPEATS_MIN, ratioOf } from './ratio.ts';
-import { readRun } from './read-run.ts';
 
 const WIDTH = 100;
 /** The number of spaces that `textTable` puts between columns. */
@@ -38,7 +34,7 @@ export interface CompareOptions {
   readonly anyway?: boolean;
 }
 
-export interface Comparison extends Ratio {
+interface Comparison extends Ratio {
   readonly metric: string;
   readonly point: Point;
 }
@@ -132,11 +128,8 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
       'The core-to-core latency was more than twice as long in one run as in the other';
     found.push(`${message}, which is enough to change multi-threaded results.`);
   }
-  const ofA = points.flatMap((point) => point.a);
-  const ofB = points.flatMap((point) => point.b);
-  found.push(...trialWarnings('A', ofA, ofB), ...missingMetricWarnings('a', points));
-  found.push(...trialWarnings('B', ofB, ofA), ...missingMetricWarnings('b', points));
-  if ([...ofA, ...ofB].some(isDisturbed)) {
+  found.push(...trialWarnings('a', points), ...trialWarnings('b', points));
+  if (points.some((point) => [...point.a, ...point.b].some(isDisturbed))) {
     found.push('Load from other processes can cause some of the differences below.');
   }
   return found.length === 0 ? [] : ['', ...found.flatMap((line) => linesOf(line, WIDTH))];
@@ -147,39 +140,33 @@ function isDisturbed({ otherLoad }: RunTrial): boolean {
   return otherLoad > SHARE_MIN;
 }
 
-/** Warns of CPU load and notes in one run's trials. `others` are the trials of the other run. */
-function trialWarnings(
-  run: string,
-  trials: readonly RunTrial[],
-  others: readonly RunTrial[],
-): string[] {
+/** Warns of CPU load, notes and missing metrics in the trials of one run. */
+function trialWarnings(run: 'a' | 'b', points: readonly CommonPoint[]): string[] {
+  const trials = points.flatMap((point) => point[run]);
+  const others = points.flatMap((point) => point[run === 'a' ? 'b' : 'a']);
   const disturbed = trials.filter(isDisturbed);
   // Skip notes that both runs have, such as which call was measured: they explain no difference.
   const common = new Set(others.flatMap(({ notes = [] }) => notes));
   const notes = trials.flatMap(({ notes = [] }) => notes.find((one) => !common.has(one)) ?? []);
-  const found: string[] = [];
-  if (disturbed.length > 0) {
-    found.push(`In ${countTrials(disturbed, run)}, other processes used over 10 % of the CPU.`);
-  }
-  if (notes.length > 0)
-    found.push(`There are notes in ${countTrials(notes, run)}, for example: ${notes[0]}`);
-  return found;
-}
-
-/** Warns of metrics that some trials lack. For example, a trial with few operations has no p99. */
-function missingMetricWarnings(run: 'a' | 'b', points: readonly CommonPoint[]): string[] {
-  const first = points.flatMap((point) => {
+  // For example, a trial with few operations has no p99.
+  const missing = points.flatMap((point) => {
     const names = comparedMetrics([...point.a, ...point.b]);
     return point[run].flatMap(({ figures }) => names.find((name) => !(figures[name] > 0)) ?? []);
   });
-  if (first.length === 0) return [];
-  const example = metricName(first[0]);
-  const trials = countTrials(first, run.toUpperCase());
-  return [`In ${trials}, a metric such as ${example} is 0 or missing and was skipped.`];
-}
-
-function countTrials(trials: readonly unknown[], run: string): string {
-  return `${count(trials.length, 'trial')} of ${run}`;
+  const some = ({ length }: readonly unknown[]) =>
+    `${count(length, 'trial')} of ${run.toUpperCase()}`;
+  const found: string[] = [];
+  if (disturbed.length > 0) {
+    found.push(
+      `In ${some(disturbed)}, other processes used over ${percent(SHARE_MIN)} of the CPU.`,
+    );
+  }
+  if (notes.length > 0) found.push(`There are notes in ${some(notes)}, for example: ${notes[0]}`);
+  if (missing.length > 0) {
+    const example = metricName(missing[0]);
+    found.push(`In ${some(missing)}, a metric such as ${example} is 0 or missing and was skipped.`);
+  }
+  return found;
 }
 
 /** Returns the knobs that all points share, the table, and a summary. */
@@ -260,4 +247,145 @@ function formatRatio(ratio: number): string {
   if (ratio >= 10) return ratio.toFixed(1);
   const isNear = Math.abs(ratio - 1) < 0.02;
   return ratio < 0.1 ? ratio.toPrecision(2) : ratio.toFixed(isNear ? 3 : 2);
+}
+
+/** A point with its trials in run A and in run B. */
+interface CommonPoint {
+  readonly point: Point;
+  readonly a: readonly RunTrial[];
+  readonly b: readonly RunTrial[];
+}
+
+/** Returns the points that have trials in both runs, in A's order. Throws a UsageError if there are none. */
+export function commonPoints(a: RunFile, b: RunFile): CommonPoint[] {
+  const trialsOf = ({ trials }: RunFile, index: number) =>
+    trials.filter(({ point }) => point === index);
+  const keyOf = ({ workload, knobs }: Point) =>
+    JSON.stringify([workload, Object.entries(knobs).sort()]);
+  const indexInB = new Map(b.points.map((point, index) => [keyOf(point), index]));
+  const common = a.points
+    .map((point, index) => ({
+      point,
+      a: trialsOf(a, index),
+      b: trialsOf(b, indexInB.get(keyOf(point)) ?? -1),
+    }))
+    .filter((one) => one.a.length > 0 && one.b.length > 0);
+  if (common.length > 0) return common;
+  throw new UsageError(explainNoCommonPoint(a, b));
+}
+
+function explainNoCommonPoint(a: RunFile, b: RunFile): string {
+  for (const [name, run] of Object.entries({ A: a, B: b })) {
+    if (run.trials.length === 0) return `${name} has no trials, so there is nothing to compare`;
+  }
+  const workloads = [a, b].map((run) => unique(run.points.map(({ workload }) => workload)));
+  if (!workloads[0].some((one) => workloads[1].includes(one))) {
+    return `the workloads differ: A has ${workloads[0].join(', ')}, B has ${workloads[1].join(', ')}`;
+  }
+  const names = unique([...a.points, ...b.points].flatMap(({ knobs }) => Object.keys(knobs)));
+  for (const name of names) {
+    const [ofA, ofB] = [a, b].map((run) => unique(run.points.map(({ knobs }) => knobs[name])));
+    if (ofA.some((value) => ofB.includes(value))) continue;
+    const format = (values: readonly (KnobValue | undefined)[]): string =>
+      values.map((value) => (value === undefined ? 'not given' : value)).join(', ');
+    return `A and B have no point in common: ${flagOf(name)} is ${format(ofA)} in A and ${format(ofB)} in B`;
+  }
+  return 'A and B have no point in common: run both sweeps with the same knob values';
+}
+
+/**
+ * Throws a UsageError if the runs differ in the duration of a trial or in the target rate. Unless
+ * `anyMachine` is set, it also throws if they differ in the processor or the number of cores.
+ */
+function checkComparable(a: RunFile, b: RunFile, anyMachine: boolean): void {
+  if (a.seconds !== b.seconds) {
+    throw new UsageError(
+      `the trials lasted ${a.seconds} s in A and ${b.seconds} s in B: use the same --seconds`,
+    );
+  }
+  if (a.rate !== b.rate) {
+    const [ofA, ofB] = [a, b].map(({ rate }) => (rate === undefined ? 'no rate' : `rate ${rate}`));
+    throw new UsageError(`A ran with ${ofA} and B with ${ofB}: use the same --rate`);
+  }
+  const differences = machineDifferences(a, b);
+  if (differences.length === 0 || anyMachine) return;
+  const differenceList = differences.join(', ');
+  throw new UsageError(
+    `A and B ran on different machines (${differenceList}): pass --anyway to compare them`,
+  );
+}
+
+/** Returns a phrase for each difference in hardware, such as `2 and 8 cores`. */
+function machineDifferences({ machine: a }: RunFile, { machine: b }: RunFile): string[] {
+  const differences: string[] = [];
+  if (a.processor !== b.processor) {
+    differences.push(`processor ${show(a.processor)} and ${show(b.processor)}`);
+  }
+  if (a.cores !== b.cores) differences.push(`${a.cores} and ${b.cores} cores`);
+  return differences;
+}
+
+function unique<T>(values: readonly T[]): T[] {
+  return [...new Set(values)];
+}
+
+/** Reads a sweep's run.json. Rejects with a UsageError if it is missing, damaged or in another format. */
+export async function readRun(folder: string): Promise<RunFile> {
+  const path = join(folder, 'run.json');
+  let run: unknown;
+  try {
+    run = JSON.parse(await readFile(path, 'utf8'));
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT' || code === 'ENOTDIR') {
+      throw new UsageError(`${show(folder)} is not the folder of a sweep: it has no run.json`);
+    }
+    if (code !== undefined) throw new UsageError(`${path} cannot be read: ${code}`);
+  }
+  if (!isObject(run)) throw new UsageError(`${path} is damaged: it is not a JSON object`);
+  if (run.format !== RUN_FORMAT) {
+    const found = run.format === undefined ? 'none' : show(run.format);
+    throw new UsageError(
+      `${path} has an unsupported format: expected ${RUN_FORMAT}, found ${found}`,
+    );
+  }
+  const invalid = invalidField(run);
+  if (invalid)
+    throw new UsageError(`${path} is damaged: the field "${invalid}" is missing or invalid`);
+  // Fill in default values for the knobs that a run from an older version does not have.
+  const workloads = await loadWorkloads();
+  const file = run as unknown as RunFile;
+  const points = file.points.map((point) => {
+    const workload = workloads.find(({ name }) => name === point.workload);
+    return workload === undefined ? point : pointOf(workload, point.knobs);
+  });
+  return { ...file, points };
+}
+
+/** Checks the fields that a comparison reads. Returns the name of the first invalid field, if any. */
+function invalidField({
+  machine,
+  seconds,
+  coreToCoreNs,
+  points,
+  trials,
+}: Record<string, unknown>): string | undefined {
+  if (
+    !isObject(machine) ||
+    typeof machine.processor !== 'string' ||
+    !Number.isFinite(machine.cores)
+  )
+    return 'machine';
+  if (!Number.isFinite(seconds)) return 'seconds';
+  if (!Number.isFinite(coreToCoreNs)) return 'coreToCoreNs';
+  const isPoint = (one: unknown) =>
+    isObject(one) && typeof one.workload === 'string' && isObject(one.knobs);
+  if (!Array.isArray(points) || !points.every(isPoint)) return 'points';
+  const isTrial = (one: unknown) =>
+    isObject(one) && isObject(one.figures) && points[one.point as number] !== undefined;
+  return Array.isArray(trials) && trials.every(isTrial) ? undefined : 'trials';
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

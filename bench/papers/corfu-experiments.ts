@@ -1,6 +1,17 @@
 /** The experiments of CORFU (NSDI 2012, TOCS 2013), as listed in docs/internals/papers.md. */
-import * as models from './corfu-models.ts';
-import type { PaperExperiment, SweepPoint } from './paper-experiment.ts';
+import type { Point } from '../sweep/trial.ts';
+import {
+  appendRate,
+  commandRate,
+  IN_FLIGHT,
+  latencyOf,
+  multiGetRate,
+  multiPutRate,
+  sealLatency,
+  tokenRate,
+} from './model/log-loads.ts';
+import { CORFU } from './model/parameters.ts';
+import type { Model, PaperExperiment } from './paper-experiment.ts';
 
 const ENTRY = { entryBytes: 4096, replicas: 2 };
 const LINKS = ['direct', 'mailbox'] as const;
@@ -9,11 +20,32 @@ const LINKS = ['direct', 'mailbox'] as const;
 const BY_KEYS = { x: 'keys', y: 'rate_per_s', parameter: 'keysPerCall' };
 
 /** One operation at a time. A read is measured once, because it sends no message on either link. */
-const singleOperations: readonly SweepPoint[] = [
+const singleOperations: readonly Point[] = [
   ...LINKS.map((link) => ({ workload: 'append', knobs: { ...ENTRY, window: 1, link } })),
   { workload: 'read', knobs: { ...ENTRY, entries: 10_000 } },
   ...LINKS.map((link) => ({ workload: 'fill', knobs: { replicas: 2, link } })),
 ];
+
+/** The number of client processes in the paper. */
+const CLIENTS = 44;
+const FULL_CLUSTER = { units: 32, clients: CLIENTS };
+/** The second configuration of C1, a server that stores entries in RAM. */
+const RAM = { ...CORFU, flashReadUs: 0, flashWriteUs: 0 };
+
+const IDLE_LOG_NOTE = 'One operation on an otherwise idle log.';
+const FULL_LOAD_NOTE =
+  `${CLIENTS} client processes have ${IN_FLIGHT} operations in flight each. ` +
+  'Reads choose positions at random.';
+
+const seals: Model = {
+  parameters: CORFU,
+  load: 'A client sends a seal to all units at once, and waits for their replies.',
+  series: [{ series: 'seal', at: (units) => sealLatency(units, CORFU) }],
+};
+
+/** Returns the commands that each replica executes per second. */
+const commands = (replicas: number): number =>
+  commandRate({ units: FULL_CLUSTER.units, replicas, proposedPerS: 7_000, perEntry: 7 }, CORFU);
 
 export const corfuExperiments: readonly PaperExperiment[] = [
   {
@@ -23,7 +55,16 @@ export const corfuExperiments: readonly PaperExperiment[] = [
       'Four kinds of storage unit: a server (TCP and flash, TCP and RAM, UDP and RAM), and an FPGA.',
     here: 'One thread reads, and appends and fills on both links. The model covers only the TCP server.',
     sweep: singleOperations,
-    model: models.latencies,
+    model: {
+      parameters: CORFU,
+      load: IDLE_LOG_NOTE,
+      series: (['read', 'append', 'fill'] as const).map((operation) => ({
+        series: operation,
+        // The paper's configurations 1 (flash) and 2 (RAM).
+        xs: [1, 2],
+        at: (configuration: number) => latencyOf(operation, configuration === 1 ? CORFU : RAM),
+      })),
+    },
   },
   {
     name: 'C2',
@@ -42,7 +83,14 @@ export const corfuExperiments: readonly PaperExperiment[] = [
       { workload: 'append', knobs: { ...ENTRY, units, clients: 2, window: 16 } },
       { workload: 'read', knobs: { ...ENTRY, units, clients: 2, entries: 10_000 } },
     ]),
-    model: models.throughput,
+    model: {
+      parameters: CORFU,
+      load: FULL_LOAD_NOTE,
+      series: [
+        { series: 'read', at: (units) => multiGetRate({ units, clients: CLIENTS }, 1, CORFU) },
+        { series: 'append', at: (units) => appendRate({ units, clients: CLIENTS }, CORFU) },
+      ],
+    },
   },
   {
     name: 'C4',
@@ -67,7 +115,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     compared: [
       { names: ['seal', 'next projection'], x: 'units', y: 'latency_p50_us', parameter: 'units' },
     ],
-    model: models.seals,
+    model: seals,
   },
   {
     name: 'C6',
@@ -76,7 +124,7 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     here: 'Sealing a unit writes one word of shared memory, either directly or on receipt of a message.',
     experiments: ['seal'],
     compared: [{ names: ['seal'], x: 'units', y: 'latency_us', parameter: 'units' }],
-    model: models.seals,
+    model: seals,
   },
   {
     name: 'C7',
@@ -85,7 +133,11 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     here: 'CORFU-Store runs on the threads of one machine.',
     experiments: ['corfu-store'],
     compared: [{ names: ['multi-get', 'multi-get, reads'], ...BY_KEYS }],
-    model: models.multiGets,
+    model: {
+      parameters: CORFU,
+      load: FULL_LOAD_NOTE,
+      series: [{ series: 'multi-get', at: (keys) => multiGetRate(FULL_CLUSTER, keys, CORFU) }],
+    },
   },
   {
     name: 'C8',
@@ -96,7 +148,11 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     here: 'CORFU-Store runs on the threads of one machine.',
     experiments: ['corfu-store'],
     compared: [{ names: ['multi-put', 'multi-put, appends'], ...BY_KEYS }],
-    model: models.multiPuts,
+    model: {
+      parameters: CORFU,
+      load: FULL_LOAD_NOTE,
+      series: [{ series: 'multi-put', at: (keys) => multiPutRate(FULL_CLUSTER, keys, CORFU) }],
+    },
   },
   {
     name: 'C9',
@@ -106,7 +162,14 @@ export const corfuExperiments: readonly PaperExperiment[] = [
     here: 'Replicas are threads, which compete for the cores.',
     experiments: ['corfu-smr'],
     compared: [{ names: ['executed'], x: 'replicas', y: 'rate_per_s', parameter: 'replicas' }],
-    model: models.replicas,
+    model: {
+      parameters: CORFU,
+      load: 'Each replica proposes 7,000 commands per second, seven per entry, and executes all commands.',
+      series: [
+        { series: 'commands, 7K from each replica', at: commands },
+        { series: 'commands, at the limit of playback', at: commands },
+      ],
+    },
   },
   {
     name: 'C10',
@@ -121,6 +184,15 @@ export const corfuExperiments: readonly PaperExperiment[] = [
       { names: ['multi-get', 'multi-put'], ...BY_KEYS },
       { names: ['gap in appends'], x: 'drives', y: 'latency_us' },
     ],
-    model: models.statedInText,
+    model: {
+      parameters: CORFU,
+      load: `${FULL_LOAD_NOTE} A hole is filled on an otherwise idle log.`,
+      series: [
+        { series: 'tokens, 2012', at: () => tokenRate(CLIENTS, CORFU) },
+        { series: 'multi-get', at: (keys) => multiGetRate(FULL_CLUSTER, keys, CORFU) },
+        { series: 'multi-put', at: (keys) => multiPutRate(FULL_CLUSTER, keys, CORFU) },
+        { series: 'recovery from a hole, less than', at: () => latencyOf('fill', CORFU) },
+      ],
+    },
   },
 ];

@@ -1,8 +1,8 @@
 /**
  * The results published in the CORFU papers (NSDI 2012, TOCS 2013). C1 to C10 are the experiments in
- * corfu-experiments.ts. paper-series.ts explains the names of series and axes.
+ * corfu-experiments.ts. `PaperSeries` explains the names of series and axes.
  */
-import { readOff, stated } from './paper-series.ts';
+import { readOff, stated } from './paper-experiment.ts';
 
 const SETUP =
   '32 Intel X25-V drives in 16 servers, mirrored across two racks; 44 client processes on 22 ' +

@@ -1,17 +1,20 @@
 /** Computes the model's values, and compares them with the values in the papers. */
 
-import { humanise } from '../../common/text/numbers.ts';
+import { setImmediate } from 'node:timers/promises';
+import { count } from '../../common/text/numbers.ts';
 import { textTable } from '../../common/text/table.ts';
 import { spreadOf } from '../harness/measure.ts';
-import { csv } from '../sweep/results-csv.ts';
+import { showMetric } from '../report/words.ts';
+import { csv } from '../sweep/results-folder.ts';
+import { withItemProgress } from '../sweep/sweep-output.ts';
 import { isGiven, type ModelParameters, ORIGINS } from './model/parameters.ts';
-import type { Model, PaperExperiment } from './paper-experiment.ts';
-import { type PaperSeries, paperValues } from './paper-values.ts';
+import type { Model, PaperExperiment, PaperSeries } from './paper-experiment.ts';
+import { paperValues } from './paper-experiments.ts';
 
 /** One point of a modelled curve, with the paper's y value (`paper`) and the model's y value (`model`). */
 export interface ModelResult {
   readonly series: string;
-  /** `xName` and `yName` are axis names, as described in paper-series.ts. */
+  /** `xName` and `yName` are axis names, as described in `PaperSeries`. */
   readonly xName: string;
   readonly x: number;
   readonly yName: string;
@@ -28,12 +31,8 @@ export interface PlannedResult extends Omit<ModelResult, 'model'> {
 }
 
 /** Lists the points to compute. Throws if the definition names a series or point that the paper lacks. */
-export function planModel(
-  { name }: PaperExperiment,
-  { series }: Model,
-  isQuick: boolean,
-): PlannedResult[] {
-  return series.flatMap((curve) => {
+export function planModel({ name, model }: PaperExperiment, isQuick: boolean): PlannedResult[] {
+  return (model?.series ?? []).flatMap((curve) => {
     const { series: paperName, variant, at } = curve;
     const series = variant === undefined ? paperName : `${paperName}, ${variant}`;
     const values = 'axes' in curve ? undefined : seriesOf(name, paperName);
@@ -52,18 +51,13 @@ export function firstAndLast<T>(all: readonly T[]): readonly T[] {
   return all.length > 2 ? [all[0], all[all.length - 1]] : all;
 }
 
-/**
- * Computes the points, which takes up to a few seconds each. Before each point, it passes a progress label
- * to `begin` and yields to the event loop.
- */
-export async function computeModel(
-  planned: readonly PlannedResult[],
-  begin: (label: string) => void = () => {},
-): Promise<ModelResult[]> {
+/** Computes the points, which takes up to a few seconds each, and shows the progress on standard error. */
+export async function computeModel(planned: readonly PlannedResult[]): Promise<ModelResult[]> {
   const results: ModelResult[] = [];
-  for (const { compute, ...result } of planned) {
-    begin(`${result.series}, ${describeX(result)}`);
-    await new Promise((resolve) => setImmediate(resolve));
+  const label = (point: PlannedResult) => `${point.series}, ${describeX(point)}`;
+  for (const { item } of withItemProgress(planned, 'modelled point', label, process.stderr)) {
+    await setImmediate();
+    const { compute, ...result } = item;
     results.push({ ...result, model: compute() });
   }
   return results;
@@ -94,8 +88,8 @@ export function modelTable(results: readonly ModelResult[]): string {
     results.map((one) => [
       one.series,
       isShared ? String(one.x) : describeX(one),
-      one.paper === undefined ? '' : show(one.paper, one.yName),
-      show(one.model, one.yName),
+      one.paper === undefined ? '' : showMetric(one.paper, one.yName),
+      showMetric(one.model, one.yName),
       agreementOf(one),
     ]),
   );
@@ -109,7 +103,7 @@ function agreementOf(result: ModelResult): string {
   // A calibration point is not a prediction, so it is not checked against its bound.
   if (isMet !== undefined && isGiven) return 'given';
   if (isMet !== undefined) return isMet ? 'met' : 'not met';
-  return formatRatio(model / paper) + (isGiven ? ', given' : '');
+  return (model / paper).toFixed(2) + (isGiven ? ', given' : '');
 }
 
 /** Returns whether the model meets the paper's bound, or undefined if the paper's value is not a bound. */
@@ -129,12 +123,6 @@ function describeX({ x, xName }: Pick<ModelResult, 'x' | 'xName'>): string {
   return `${x} ${x === 1 ? head.replace(/s$/, '') : head}`;
 }
 
-function show(value: number, name: string): string {
-  if (name.endsWith('_per_s')) return humanise(value, '/s');
-  if (name.endsWith('_us')) return humanise(value * 1000, 'ns');
-  return humanise(value, '');
-}
-
 /**
  * Summarizes the fit of the model, curve by curve. The worst point is the point whose ratio is furthest
  * from 1 in either direction. Calibration points are excluded. If the paper gives only a bound, such as
@@ -145,9 +133,20 @@ export function describeFit(results: readonly ModelResult[]): string {
   if (all.length === 0) return 'The paper has no values to compare with these results.';
   const given = all.filter(({ isGiven }) => isGiven).length;
   const boundsMet = all.flatMap((result) => (result.isGiven ? [] : (meetsBound(result) ?? [])));
-  const others = all.filter((result) => meetsBound(result) === undefined);
-  const curves = new Set(others.map(({ series }) => series));
-  const rows = [...curves].flatMap((curve) => fitRow(curve, others));
+  const predictions = predictionsOf(results);
+  const distance = ({ ratio }: Prediction): number => Math.abs(Math.log(ratio));
+  const rows = [...new Set(predictions.map(({ series }) => series))].map((curve) => {
+    const points = predictions.filter(({ series }) => series === curve);
+    const { median } = spreadOf(points.map(({ ratio }) => ratio));
+    const worst = points.reduce((a, b) => (distance(b) > distance(a) ? b : a));
+    return [
+      curve,
+      median.toFixed(2),
+      worst.ratio.toFixed(2),
+      describeX(worst),
+      count(points.length, 'point'),
+    ];
+  });
   const lines: string[] = [];
   if (rows.length > 0) {
     lines.push(textTable(['series', 'median model/paper', 'worst', 'worst at', 'based on'], rows));
@@ -157,58 +156,34 @@ export function describeFit(results: readonly ModelResult[]): string {
     lines.push(`The model meets ${within} of the paper's ${boundsMet.length} bounds.`);
   }
   if (given > 0)
-    lines.push(
-      `Parameters are calibrated from ${formatPointCount(given)}, which are marked "given".`,
-    );
+    lines.push(`Parameters are calibrated from ${count(given, 'point')}, marked "given".`);
   return lines.join('\n');
 }
 
-/** Returns the ratio of model to paper for each point that is neither a bound nor a calibration point. */
-export function ratiosOf(results: readonly ModelResult[]): number[] {
+/** `ratio` is the model's value divided by the paper's value. */
+type Prediction = ModelResult & { readonly ratio: number };
+
+/** Returns the points that the paper has, except for bounds and calibration points. */
+export function predictionsOf(results: readonly ModelResult[]): Prediction[] {
   return results.flatMap((one) => {
     const { paper, model, isGiven } = one;
     const isPrediction = paper !== undefined && !isGiven && meetsBound(one) === undefined;
-    return isPrediction ? [model / paper] : [];
+    return isPrediction ? [{ ...one, ratio: model / paper }] : [];
   });
 }
 
-/** Returns the curve's row for `describeFit`, or no row if the curve has only calibration points. */
-function fitRow(curve: string, results: readonly ModelResult[]): string[][] {
-  const points = results
-    .filter(({ series, isGiven }) => series === curve && !isGiven)
-    .map((one) => ({ place: describeX(one), ratio: one.model / (one.paper ?? Number.NaN) }));
-  if (points.length === 0) return [];
-  const { median } = spreadOf(points.map(({ ratio }) => ratio));
-  const distance = (ratio: number): number => Math.abs(Math.log(ratio));
-  const worst = points.reduce((a, b) => (distance(b.ratio) > distance(a.ratio) ? b : a));
-  return [
-    [
-      curve,
-      formatRatio(median),
-      formatRatio(worst.ratio),
-      worst.place,
-      formatPointCount(points.length),
-    ],
-  ];
-}
-
-function formatPointCount(points: number): string {
-  return points === 1 ? 'one point' : `${points} points`;
-}
-
-function formatRatio(ratio: number): string {
-  return ratio.toFixed(2);
-}
-
-/** Lists the model's non-zero parameters with their sources. */
-export function parameterTable(parameters: ModelParameters): string {
+/** Formats the results, their fit to the paper, and the model's non-zero parameters with their sources. */
+export function formatModel({ load, parameters }: Model, results: readonly ModelResult[]): string {
   const origins = ORIGINS.get(parameters);
-  return textTable(
-    ['parameter', 'value', 'from'],
-    Object.entries(parameters).flatMap(([name, value]) =>
-      value === 0 ? [] : [[name, String(value), origins?.[name as keyof ModelParameters] ?? '']],
-    ),
+  const rows = Object.entries(parameters).flatMap(([name, value]) =>
+    value === 0 ? [] : [[name, String(value), origins?.[name as keyof ModelParameters] ?? '']],
   );
+  return [
+    `\nModelled: the log's protocol runs on a simulation of the paper's machines. Not measured.\n${load}`,
+    modelTable(results),
+    describeFit(results),
+    textTable(['parameter', 'value', 'from'], rows),
+  ].join('\n\n');
 }
 
 /** Formats the values as RFC 4180 CSV, like results.csv. */

@@ -1,5 +1,6 @@
-/** The definition of a paper's experiment, which is measured on real threads, modelled, or both. */
-import type { KnobValue } from '../sweep/trial.ts';
+/** The definition of a paper's experiment, which is measured, modelled or both, and its published results. */
+
+import type { Point } from '../sweep/trial.ts';
 import type { ModelParameters } from './model/parameters.ts';
 
 export interface PaperExperiment {
@@ -10,7 +11,7 @@ export interface PaperExperiment {
   readonly paper: string;
   readonly here: string;
   /** The points of a sweep. Knobs that are not listed have their default values. */
-  readonly sweep?: readonly SweepPoint[];
+  readonly sweep?: readonly Point[];
   /** The names of the ordinary experiments (bench/experiments) to run after the sweep. */
   readonly experiments?: readonly string[];
   /** The results of `experiments` that have a counterpart in the paper or the model. */
@@ -24,17 +25,11 @@ export interface PaperExperiment {
 export interface ComparedResults {
   /** Result names, such as `multi-get`. */
   readonly names: readonly string[];
-  /** The axes of the plot, named as described in paper-series.ts. */
+  /** The axes of the plot, named as described in `PaperSeries`. */
   readonly x: string;
   readonly y: string;
   /** The name of the entry in `Result.parameters` that is plotted as x. Undefined if there is none. */
   readonly parameter?: string;
-}
-
-/** One point of a sweep. */
-export interface SweepPoint {
-  readonly workload: string;
-  readonly knobs: Readonly<Record<string, KnobValue>>;
 }
 
 export interface Model {
@@ -61,7 +56,7 @@ interface PaperCurve {
 /** A curve that the paper does not have. Its `series` is only a label. */
 interface ExtraCurve extends PaperCurve {
   readonly xs: readonly number[];
-  /** The names of the axes, as described in paper-series.ts. */
+  /** The names of the axes, as described in `PaperSeries`. */
   readonly axes: { readonly x: string; readonly y: string };
 }
 
@@ -70,4 +65,42 @@ export interface Constant {
   readonly what: string;
   readonly paper: string;
   readonly here: string;
+}
+
+/** A published result: a curve, or a single value from the paper's text. */
+export interface PaperSeries {
+  /** The name of a PaperExperiment, such as `T5`. */
+  readonly experiment: string;
+  /** If the name ends in `less than`, `at most` or `more than`, the values are bounds. */
+  readonly series: string;
+  /**
+   * The names of the axes. Each is a knob or a metric, named as in results.csv if it occurs there
+   * (`clients`, `rate_per_s`). A name ends with its unit, if it has one.
+   */
+  readonly x: string;
+  readonly y: string;
+  /** A description of the paper's hardware. */
+  readonly setup: string;
+  /** True if the values were estimated from a plot, and false if the paper's text states them. */
+  readonly isReadOff: boolean;
+  /** Sorted by x. Points with the same x mark the ends of a range or a sudden change. */
+  readonly points: readonly (readonly [x: number, y: number])[];
+}
+
+type Plot = Omit<PaperSeries, 'series' | 'points' | 'isReadOff'>;
+/** The y values by series name. All series share the same x values. */
+type Curves = Readonly<Record<string, readonly number[]>>;
+
+/** Creates series from values that were read from a plot. */
+export function readOff(plot: Plot, xs: readonly number[], curves: Curves): PaperSeries[] {
+  return Object.entries(curves).map(([series, ys]) => {
+    if (xs.length !== ys.length)
+      throw new RangeError(`xs and ys differ in length: xs=${xs.length}, ys=${ys.length}`);
+    return { ...plot, series, isReadOff: true, points: xs.map((x, index) => [x, ys[index]]) };
+  });
+}
+
+/** Creates series from values that the paper's text states. */
+export function stated(plot: Plot, xs: readonly number[], curves: Curves): PaperSeries[] {
+  return readOff(plot, xs, curves).map((series) => ({ ...series, isReadOff: false }));
 }

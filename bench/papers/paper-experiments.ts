@@ -3,13 +3,18 @@
 import { show } from '../../common/arguments.ts';
 import { UsageError } from '../../common/text/option-values.ts';
 import { corfuExperiments } from './corfu-experiments.ts';
-import type { PaperExperiment } from './paper-experiment.ts';
+import { corfuValues } from './corfu-values.ts';
+import type { PaperExperiment, PaperSeries } from './paper-experiment.ts';
 import { tangoExperiments } from './tango-experiments.ts';
+import { tangoValues } from './tango-values.ts';
 
 export const paperExperiments: readonly PaperExperiment[] = [
   ...corfuExperiments,
   ...tangoExperiments,
 ];
+
+/** The papers' published results, which reports show next to local results. */
+export const paperValues: readonly PaperSeries[] = [...corfuValues, ...tangoValues];
 
 /** Finds an experiment by name, ignoring case. Throws a UsageError if there is none. */
 export function paperExperiment(name: string): PaperExperiment {
@@ -17,6 +22,6 @@ export function paperExperiment(name: string): PaperExperiment {
   const found = paperExperiments.find((one) => one.name === wanted);
   if (found !== undefined) return found;
   throw new UsageError(
-    `unknown experiment, expected one of C1 to C10 and T1 to T14: experiment=${show(name)}`,
+    `the papers have no such experiment: experiment=${show(name)}; choose from C1 to C10 and T1 to T14`,
   );
 }

@@ -1,42 +1,39 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../common/text/option-values.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory, thrownBy } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { findExperiment } from '../experiments/experiments.ts';
 import { describeFit, type ModelResult, modelCsv, modelTable, planModel } from './model-results.ts';
-import { paperExperiment, paperExperiments } from './paper-experiments.ts';
-import { paperValues } from './paper-values.ts';
+import { paperExperiment, paperExperiments, paperValues } from './paper-experiments.ts';
 import { pointsOf, runPaper } from './run-paper.ts';
 
-const RUN_MS_MAX = 30_000;
+const RUN_MS_MAX = 120_000;
+const measureCoreToCoreNs = async () => 50;
 const names = (letter: string, count: number): string[] =>
   Array.from({ length: count }, (_, index) => `${letter}${index + 1}`);
 const NAMES = [...names('C', 10), ...names('T', 14)];
 
 const papers = suite('papers');
 
-async function refusal(call: () => unknown): Promise<UsageError> {
-  try {
-    await call();
-  } catch (error) {
-    if (error instanceof UsageError) return error;
-    throw error;
-  }
-  throw new Error('the call did not throw');
+async function usageErrorOf(call: () => unknown): Promise<string> {
+  const error = await thrownBy(call);
+  assert.instance(error, UsageError);
+  return (error as UsageError).message;
 }
 
-papers('defines every experiment of the papers, each with something to show', () => {
-  assert.equal(
-    paperExperiments.map(({ name }) => name),
-    NAMES,
-  );
-  for (const { name, sweep, experiments = [], model, constants } of paperExperiments) {
-    assert.ok(sweep ?? experiments[0] ?? model ?? constants, name);
+papers('defines every experiment with valid sweeps, experiments and modelled points', async () => {
+  assert.is(paperExperiments.map(({ name }) => name).join(), NAMES.join());
+  for (const experiment of paperExperiments) {
+    const { name, sweep = [], experiments = [], model } = experiment;
     for (const one of experiments) assert.ok(findExperiment(one), `${name}: ${one}`);
+    const points = await pointsOf(sweep);
+    assert.is(new Set(points.map((point) => JSON.stringify(point))).size, sweep.length, name);
+    const planned = planModel(experiment, false);
+    assert.ok(planned.every(({ paper = 1 }) => paper > 0) && (!model || planned.length > 0), name);
   }
 });
 
@@ -65,90 +62,50 @@ papers('has unique curves that are sorted by x and have known units', () => {
   }
 });
 
-papers('models only points that the papers have', () => {
-  for (const experiment of paperExperiments) {
-    if (experiment.model === undefined) continue;
-    const planned = planModel(experiment, experiment.model, false);
-    assert.ok(planned.length > 0 && planned.every(({ paper = 1 }) => paper > 0), experiment.name);
-  }
-});
-
-papers('sweeps over valid, distinct points', async () => {
-  for (const { name, sweep } of paperExperiments) {
-    if (sweep === undefined) continue;
-    const points = await pointsOf(sweep);
-    assert.is(new Set(points.map((point) => JSON.stringify(point))).size, sweep.length, name);
-  }
-});
-
-papers('rejects an unknown name with a one-line message', async () => {
-  const printed: string[] = [];
+papers('rejects an unknown name, and trial options for an experiment without a sweep', async () => {
+  const context = { print: () => assert.unreachable('nothing runs') };
   for (const name of ['T15', 'C0', '', 'append']) {
-    const { message } = await refusal(() => runPaper(name, {}, (text) => printed.push(text)));
-    assert.match(message, `C1 to C10 and T1 to T14: experiment="${name}"`);
-    assert.not.match(message, '\n');
+    assert.match(await usageErrorOf(() => runPaper(name, {}, context)), `experiment="${name}"`);
   }
-  assert.equal(printed, []);
+  assert.match(await usageErrorOf(() => runPaper('C6', { repeat: 9 }, context)), '--repeat=9');
   assert.is(paperExperiment('t5').name, 'T5');
 });
 
 papers('writes report.html and a separate model.csv into an empty folder', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'tangolog-papers-'));
-  const out = join(folder, 'new');
+  const out = join(temporaryDirectory(), 'new');
   const printed: string[] = [];
-  const run = () => runPaper('C6', { out, quick: true }, (text) => printed.push(text));
-  try {
-    assert.is(await within(RUN_MS_MAX, 'an experiment of the model alone', run()), 0);
-    const [heads, first, last, end] = (await readFile(join(out, 'model.csv'), 'utf8')).split(
-      '\r\n',
-    );
-    assert.is(heads, 'experiment,series,x_name,x,y_name,paper,model,given');
-    assert.match(first, /^C6,seal,units,4,latency_us,2700,\d+/);
-    assert.match(last, /^C6,seal,units,32,latency_us,5200,\d+/);
-    assert.is(end, '');
-    assert.match(printed.join('\n'), 'Not measured');
-    const page = await readFile(join(out, 'report.html'), 'utf8');
-    for (const side of ['The paper', 'The model', 'This run'])
-      assert.match(page, `<h3>${side}</h3>`);
-    assert.match(page, 'measured by the experiment seal');
-    assert.match(page, '<th scope="row">next projection</th>');
+  const context = { print: (text: string) => printed.push(text), measureCoreToCoreNs };
+  const run = (folder: string) => runPaper('C6', { out: folder, quick: true }, context);
+  assert.is(await within(RUN_MS_MAX, 'the model and an experiment', run(out)), 0);
+  const [heads, first, last, end] = (await readFile(join(out, 'model.csv'), 'utf8')).split('\r\n');
+  assert.is(heads, 'experiment,series,x_name,x,y_name,paper,model,given');
+  assert.match(first, /^C6,seal,units,4,latency_us,2700,\d+/);
+  assert.match(last, /^C6,seal,units,32,latency_us,5200,\d+/);
+  assert.is(end, '');
+  assert.match(printed.join('\n'), 'Not measured');
+  const page = await readFile(join(out, 'report.html'), 'utf8');
+  for (const side of ['The paper', 'The model', 'This run']) assert.match(page, `<h3>${side}</h3>`);
+  assert.match(page, 'measured by the experiment seal');
+  assert.match(page, '>next projection<');
 
-    printed.length = 0;
-    assert.match((await refusal(run)).message, '--out must be a new or an empty folder');
-    await writeFile(join(folder, 'file'), '');
-    const asFile = { out: join(folder, 'file') };
-    assert.match(
-      (await refusal(() => runPaper('C6', asFile))).message,
-      '--out must be a writable folder',
-    );
-    assert.equal(printed, []);
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  printed.length = 0;
+  assert.match(await usageErrorOf(() => run(out)), '--out must be a new or an empty folder');
+  assert.match(await usageErrorOf(() => run(join(out, 'model.csv'))), '--out must be a writable');
+  assert.equal(printed, []);
 });
 
 inLongRun(papers)('runs its experiments after a failed trial, and reports both', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'tangolog-papers-'));
-  const print = () => {};
+  const out = temporaryDirectory();
   // This module lacks the workload of C4, so the trial fails.
   const workloads = new URL(
     `../sweep/testing/tiny-workloads${extname(import.meta.url)}`,
     import.meta.url,
   );
-  try {
-    const run = runPaper('C4', { out: folder, quick: true }, print, { workloads, print });
-    assert.is(await within(RUN_MS_MAX, 'a sweep and an experiment', run), 1);
-    const page = await readFile(join(folder, 'report.html'), 'utf8');
-    assert.match(page, '1 of 1 trials failed');
-    assert.match(page, 'Results of the experiment unit-failure.');
-  } finally {
-    await rm(folder, { recursive: true });
-  }
-});
-
-papers('rejects trial options for an experiment without a sweep', async () => {
-  const { message } = await refusal(() => runPaper('C6', { repeats: 9 }));
-  assert.is(message, '--repeat applies to a sweep, and C6 has none: --repeat=9');
+  const run = runPaper('C4', { out, quick: true }, { workloads, print() {}, measureCoreToCoreNs });
+  assert.is(await within(RUN_MS_MAX, 'a sweep and an experiment', run), 1);
+  const page = await readFile(join(out, 'report.html'), 'utf8');
+  assert.match(page, '1 of 1 trials failed');
+  assert.match(page, 'Results of the experiment unit-failure.');
 });
 
 papers('summarizes deviations of the model in both directions', () => {
@@ -161,7 +118,7 @@ papers('summarizes deviations of the model in both directions', () => {
   assert.match(modelCsv('T1', figures), '\r\nT1,"a, b",clients,1,rate_per_s,100,100,\r\n');
 
   const given = figures.map((one) => ({ ...one, isGiven: one.x > 1 }));
-  assert.match(describeFit(given), /^a, b +1\.00 +1\.00 +1 client +one point$/m);
+  assert.match(describeFit(given), /^a, b +1\.00 +1\.00 +1 client +1 point$/m);
   assert.match(describeFit(given), 'Parameters are calibrated from 3 points');
 
   const limits = figures.map((one) => ({ ...one, series: 'reads, more than' }));

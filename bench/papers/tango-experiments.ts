@@ -1,11 +1,38 @@
 /** The experiments of Tango (SOSP 2013), as listed in docs/internals/papers.md. */
+
 import { DEFAULT_TIMES } from '../../runtime/log/client-options.ts';
 import { streamHeaderWords } from '../../shared-memory/entry-layout.ts';
 import { allocateSequencer } from '../../shared-memory/sequencer-sizes.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
-import type { KnobValue } from '../sweep/trial.ts';
-import type { Constant, PaperExperiment, SweepPoint } from './paper-experiment.ts';
-import * as models from './tango-models.ts';
+import type { KnobValue, Point } from '../sweep/trial.ts';
+import {
+  appendRate,
+  IN_FLIGHT as REQUESTS_IN_FLIGHT,
+  scanLatency,
+  sealLatency,
+  tailLatency,
+  tokenRate,
+} from './model/log-loads.ts';
+import { TANGO } from './model/parameters.ts';
+import {
+  catchUpLatency,
+  latencyOfSecondView,
+  rateOfOneView,
+  readRateOfRegister,
+  readRateOfSecondView,
+} from './model/register-loads.ts';
+import {
+  commonMap,
+  crossMapWrites,
+  lockingRates,
+  moves,
+  ownMaps,
+  replicatedMap,
+  IN_FLIGHT as TRANSACTIONS_IN_FLIGHT,
+  type TransactionLoad,
+  transactionRates,
+} from './model/transaction-loads.ts';
+import type { Constant, ModelSeries, PaperExperiment } from './paper-experiment.ts';
 
 /** The number of backpointers per stream, called K in the paper. */
 const BACKPOINTERS = 4;
@@ -14,10 +41,50 @@ const STREAMS = 1 << 20;
 const WINDOWS = [8, 16, 32, 64, 128, 256];
 const SHARE_PERCENTS = [0, 1, 2, 4, 8, 16, 32, 64, 100];
 
-const transactions = (knobs: Readonly<Record<string, KnobValue>>): SweepPoint => ({
+const transactions = (knobs: Readonly<Record<string, KnobValue>>): Point => ({
   workload: 'transactions',
   knobs: { window: 64, ...knobs },
 });
+
+const SERVERS = 18;
+const CLIENTS = 18;
+/** The number of clients in T5 wherever the paper's curves for 2 to 8 clients coincide. */
+const T5_CLIENTS = 4;
+
+const IN_FLIGHT_NOTE = `Each client has ${TRANSACTIONS_IN_FLIGHT} transactions in flight, four per entry.`;
+
+/** Throughput counts all transactions per second, and goodput only the transactions that commit. */
+const throughputOf = (load: TransactionLoad): number => transactionRates(load, TANGO).completed;
+const goodput = (load: TransactionLoad): number => transactionRates(load, TANGO).tookEffect;
+const goodputPercent = (load: TransactionLoad): number => {
+  const rates = transactionRates(load, TANGO);
+  return (100 * rates.tookEffect) / rates.completed;
+};
+
+/** Returns a function from the number of readers to their total reads per second. */
+const manyReaders = (units: number) => (readers: number) =>
+  readRateOfRegister({ units, readers, readsPerS: 10_000, writesPerS: 10_000 }, TANGO);
+
+const zipfByClients = [2, 3, 8].map((clients) => ({
+  series: `zipf, ${clients} nodes`,
+  xs: [100_000, 1_000_000],
+  at: (keys: number) => goodput(replicatedMap(clients, keys, 'zipf')),
+}));
+
+const colocated: ModelSeries = {
+  series: '18 servers, clients on the same machines',
+  xs: [2, 9, 18],
+  axes: { x: 'clients', y: 'rate_per_s' },
+  at: (clients) => throughputOf({ ...ownMaps(clients, SERVERS), isColocated: true }),
+};
+
+/** A checkpoint entry holds this many keys, at 64 bytes per key and value. */
+const KEYS_PER_ENTRY = 64;
+
+/** Returns the time for a new client to read and apply a checkpoint, in microseconds. */
+const fromCheckpoint = (keys: number): number =>
+  scanLatency({ units: SERVERS, clients: 1 }, Math.ceil(keys / KEYS_PER_ENTRY), TANGO) +
+  keys * TANGO.operationUs;
 
 export const tangoExperiments: readonly PaperExperiment[] = [
   {
@@ -27,7 +94,11 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     here: 'One thread requests tokens, by message and through shared memory.',
     experiments: ['token-throughput'],
     compared: [{ names: ['tokens'], x: 'clients', y: 'rate_per_s' }],
-    model: models.tokens,
+    model: {
+      parameters: TANGO,
+      load: `Each client has ${REQUESTS_IN_FLIGHT} requests in flight, for one token each.`,
+      series: [{ series: 'tokens', at: (clients) => tokenRate(clients, TANGO) }],
+    },
   },
   {
     name: 'T2',
@@ -40,7 +111,25 @@ export const tangoExperiments: readonly PaperExperiment[] = [
         knobs: { object: 'register', writeRatio, window },
       })),
     ),
-    model: models.oneView,
+    model: {
+      parameters: TANGO,
+      load:
+        'The window is the number of operations that the client has in flight. "writes only, knee" is ' +
+        "the rate at which the paper's write-only curve levels off, and is modelled with a window of 128. " +
+        'Latency is the window divided by the rate.',
+      series: [
+        ...Object.entries({ no: 0, '10 %': 0.1, '50 %': 0.5, '90 %': 0.9 }).map(
+          ([share, writeRatio]) => ({
+            series: `rate, ${share} writes`,
+            at: (window: number) => rateOfOneView({ units: SERVERS, window, writeRatio }, TANGO),
+          }),
+        ),
+        {
+          series: 'writes only, knee',
+          at: (writeRatio) => rateOfOneView({ units: SERVERS, window: 128, writeRatio }, TANGO),
+        },
+      ],
+    },
   },
   {
     name: 'T3',
@@ -56,7 +145,20 @@ export const tangoExperiments: readonly PaperExperiment[] = [
         parameter: 'writesPerSecond',
       },
     ],
-    model: models.twoViews,
+    model: {
+      parameters: TANGO,
+      load: 'One client writes at a fixed rate, and another client has 32 reads in flight.',
+      series: [
+        {
+          series: 'reads and writes',
+          at: (writesPerS) => writesPerS + readRateOfSecondView(SERVERS, writesPerS, TANGO),
+        },
+        {
+          series: 'latency of reads',
+          at: (writesPerS) => latencyOfSecondView(readRateOfSecondView(SERVERS, writesPerS, TANGO)),
+        },
+      ],
+    },
   },
   {
     name: 'T4',
@@ -67,7 +169,14 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     compared: [
       { names: ['read by the clock'], x: 'readers', y: 'rate_per_s', parameter: 'readers' },
     ],
-    model: models.manyViews,
+    model: {
+      parameters: TANGO,
+      load: 'Each reader and the single writer start 10,000 operations per second.',
+      series: [
+        { series: '18 servers', at: manyReaders(18) },
+        { series: '2 servers', at: manyReaders(2) },
+      ],
+    },
   },
   {
     name: 'T5',
@@ -80,7 +189,31 @@ export const tangoExperiments: readonly PaperExperiment[] = [
         [1, 2].map((clients) => transactions({ clients, keys, distribution })),
       ),
     ),
-    model: models.replicated,
+    model: {
+      parameters: TANGO,
+      load:
+        `${IN_FLIGHT_NOTE} Keys have a uniform or a Zipf distribution (exponent 0.99, as in YCSB). ` +
+        'Throughput includes aborts and uses 100,000 uniform keys. ' +
+        'The other series are goodput, which counts only commits, ' +
+        `with ${T5_CLIENTS} clients unless stated otherwise.`,
+      series: [
+        {
+          series: 'throughput',
+          at: (clients) => throughputOf(replicatedMap(clients, 100_000, 'uniform')),
+        },
+        { series: 'uniform', at: (keys) => goodput(replicatedMap(T5_CLIENTS, keys, 'uniform')) },
+        { series: 'zipf', at: (keys) => goodput(replicatedMap(T5_CLIENTS, keys, 'zipf')) },
+        ...zipfByClients,
+        {
+          series: 'uniform, of throughput',
+          at: (keys) => goodputPercent(replicatedMap(T5_CLIENTS, keys, 'uniform')),
+        },
+        {
+          series: 'zipf, of throughput',
+          at: (keys) => goodputPercent(replicatedMap(T5_CLIENTS, keys, 'zipf')),
+        },
+      ],
+    },
   },
   {
     name: 'T6',
@@ -88,7 +221,19 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     paper: '2 to 18 clients, on a log of 18 servers and on a log of 6 servers.',
     here: 'One and two threads.',
     sweep: [1, 2].map((clients) => transactions({ clients, keys: 100_000, objects: 'own' })),
-    model: models.partitioned,
+    model: {
+      parameters: TANGO,
+      load:
+        `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys. A client on the machine of a storage ` +
+        "unit shares the unit's network link, but has its own processor.",
+      series: [
+        ...[18, 6].map((servers) => ({
+          series: `${servers} servers`,
+          at: (clients: number) => throughputOf(ownMaps(clients, servers)),
+        })),
+        colocated,
+      ],
+    },
   },
   {
     name: 'T7',
@@ -96,7 +241,25 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     paper:
       "18 clients have a map each. 0 to 100 % of the transactions also write another client's map.",
     here: 'Both protocols are only modelled, because threads share memory and need no remote locks.',
-    model: models.versusLocking,
+    model: {
+      parameters: TANGO,
+      load:
+        `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys. Lock requests cost as much as other messages. ` +
+        'While a client waits for a lock, it runs other transactions, except in the variant "one by one".',
+      series: [
+        { series: 'Tango', at: (percent) => throughputOf(crossMapWrites(percent)) },
+        {
+          series: 'two-phase locking',
+          at: (percent) => lockingRates(crossMapWrites(percent), TANGO).completed,
+        },
+        {
+          series: 'two-phase locking',
+          variant: 'one by one',
+          at: (percent) => lockingRates(crossMapWrites(percent), TANGO, true).completed,
+        },
+        { series: 'goodput of both', at: (percent) => goodputPercent(crossMapWrites(percent)) },
+      ],
+    },
   },
   {
     name: 'T8',
@@ -107,7 +270,14 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     sweep: SHARE_PERCENTS.map((sharePercent) =>
       transactions({ clients: 2, keys: 100_000, objects: 'own', sharePercent }),
     ),
-    model: models.common,
+    model: {
+      parameters: TANGO,
+      load: `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys.`,
+      series: [
+        { series: 'Tango', at: (percent) => throughputOf(commonMap(percent)) },
+        { series: 'goodput', at: (percent) => goodputPercent(commonMap(percent)) },
+      ],
+    },
   },
   {
     name: 'T9',
@@ -119,7 +289,19 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     compared: [
       { names: ['create', 'set', 'move'], x: 'clients', y: 'rate_per_s', parameter: 'threads' },
     ],
-    model: models.namespaces,
+    model: {
+      parameters: TANGO,
+      load:
+        `${IN_FLIGHT_NOTE} Within a namespace, the load is as in T6. A move reads and deletes a tree node, ` +
+        "and creates it in another client's namespace.",
+      series: [
+        {
+          series: 'namespaces by themselves',
+          at: (clients) => throughputOf(ownMaps(clients, SERVERS)),
+        },
+        { series: 'moves between namespaces', at: (clients) => throughputOf(moves(clients)) },
+      ],
+    },
   },
   {
     name: 'T10',
@@ -128,7 +310,16 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     here: 'One and two writers, compared with appending directly to the log.',
     experiments: ['ledgers'],
     compared: [{ names: ['append'], x: 'servers', y: 'rate_per_s' }],
-    model: models.ledgers,
+    model: {
+      parameters: TANGO,
+      load: `${CLIENTS} clients have ${REQUESTS_IN_FLIGHT} writes in flight each, one per entry.`,
+      series: [
+        {
+          series: 'ledger writes, more than',
+          at: (units) => appendRate({ units, clients: CLIENTS }, TANGO),
+        },
+      ],
+    },
   },
   {
     name: 'T11',
@@ -137,7 +328,27 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     here: 'The thread of the sequencer is killed every 100 ms.',
     sweep: [{ workload: 'failover', knobs: { kill: 'sequencer', clients: 2, killEveryMs: 100 } }],
     experiments: ['failover'],
-    model: models.failover,
+    model: {
+      parameters: TANGO,
+      load:
+        'All units are sealed at once, and their replies yield the tail. Then a new sequencer scans the ' +
+        `log to rebuild the stream state, with ${REQUESTS_IN_FLIGHT} reads in flight. ` +
+        'A failover takes the sum of both times.',
+      series: [
+        {
+          series: 'units sealed',
+          xs: [SERVERS],
+          axes: { x: 'servers', y: 'latency_us' },
+          at: (units) => sealLatency(units, TANGO),
+        },
+        {
+          series: 'streams learnt from the log',
+          xs: [100, 1000, 10_000],
+          axes: { x: 'entries', y: 'latency_us' },
+          at: (entries) => scanLatency({ units: SERVERS, clients: 1 }, entries, TANGO),
+        },
+      ],
+    },
   },
   {
     name: 'T12',
@@ -146,7 +357,18 @@ export const tangoExperiments: readonly PaperExperiment[] = [
       'The size of the sequencer state and of an entry header, and the timeout for filling a hole.',
     here: 'The corresponding values of this implementation.',
     constants: sizes,
-    model: models.limits,
+    model: {
+      parameters: TANGO,
+      load: 'On an idle log, a client asks the sequencer for the tail, or asks all units at once.',
+      series: [
+        {
+          series: 'tail from the sequencer, less than',
+          at: () => tailLatency({ units: SERVERS, clients: 1 }, TANGO),
+        },
+        // Asking all units for the tail costs the same messages as sealing them.
+        { series: 'tail from the units, more than', at: () => sealLatency(SERVERS, TANGO) },
+      ],
+    },
   },
   {
     name: 'T13',
@@ -166,7 +388,24 @@ export const tangoExperiments: readonly PaperExperiment[] = [
         parameter: 'keys',
       },
     ],
-    model: models.history,
+    model: {
+      parameters: TANGO,
+      load: `A new client plays 4 changes per entry, or reads ${KEYS_PER_ENTRY} checkpointed keys per entry.`,
+      series: [
+        {
+          series: 'a new client has played the log',
+          xs: [10, 100, 1000, 4000],
+          axes: { x: 'entries', y: 'latency_us' },
+          at: (entries) => catchUpLatency(SERVERS, entries, TANGO),
+        },
+        {
+          series: 'a new client has read a checkpoint',
+          xs: [1000, 10_000, 100_000, 1_000_000],
+          axes: { x: 'keys', y: 'latency_us' },
+          at: fromCheckpoint,
+        },
+      ],
+    },
   },
   {
     name: 'T14',
@@ -174,7 +413,17 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     paper:
       '180,000 reads/s during 10,000 writes/s, and 100,000 transactions/s if 16 % span two maps.',
     here: 'These points of T4 and T7 need 18 clients, so they are only modelled.',
-    model: models.claims,
+    model: {
+      parameters: TANGO,
+      load: 'The loads of T4 and T7.',
+      series: [
+        { series: 'reads beside 10K writes/s', at: manyReaders(SERVERS) },
+        {
+          series: 'transactions, more than',
+          at: (percent) => throughputOf(crossMapWrites(percent)),
+        },
+      ],
+    },
   },
 ];
 

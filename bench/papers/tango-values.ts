@@ -1,8 +1,8 @@
 /**
  * The results published in the Tango paper (SOSP 2013). T1 to T14 are the experiments in
- * tango-experiments.ts. paper-series.ts explains the names of series and axes.
+ * tango-experiments.ts. `PaperSeries` explains the names of series and axes.
  */
-import { readOff, stated } from './paper-series.ts';
+import { readOff, stated } from './paper-experiment.ts';
 
 const SETUP =
   '36 machines of 8 cores in two racks: 18 clients, and 18 storage nodes in 9 mirrored pairs; the ' +

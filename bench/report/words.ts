@@ -1,6 +1,10 @@
-/** English names for knobs, metrics and workloads. */
+/** English names and formats of knobs, metrics and workloads. */
+
+import { grouped, humanise } from '../../common/text/numbers.ts';
+import { showBytes } from '../../common/text/option-values.ts';
+import type { Knob } from '../sweep/measured-run.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
-import { showBytes, showCount } from './page/numbers.ts';
+import { knobValue } from '../sweep/trial.ts';
 
 const OPERATIONS: Readonly<Record<string, string>> = {
   append: 'appends',
@@ -19,8 +23,8 @@ export function operationsOf(workload: string): string {
 }
 
 /** Returns the operation name that all points share, or `operations` if they differ. */
-export function operationsIn(points: readonly { readonly point: Point }[]): string {
-  const names = new Set(points.map(({ point }) => operationsOf(point.workload)));
+export function operationsIn(points: readonly Point[]): string {
+  const names = new Set(points.map(({ workload }) => operationsOf(workload)));
   const [name] = names;
   return names.size === 1 ? name : 'operations';
 }
@@ -29,8 +33,9 @@ export function operationsIn(points: readonly { readonly point: Point }[]): stri
  * Returns the plural name of what a workload's latency measures. This is not always what its rate counts:
  * `playback` counts entries, but times whole playbacks.
  */
-export function latencySubject(workload: string): string {
-  return ['playback', 'views'].includes(workload) ? 'playbacks' : operationsOf(workload);
+export function latencySubject(points: readonly Point[]): string {
+  const isPlayback = points.every(({ workload }) => ['playback', 'views'].includes(workload));
+  return isPlayback ? 'playbacks' : operationsIn(points);
 }
 
 /** Phrases for the values of the knob `kill` that do not name a thread. */
@@ -82,12 +87,11 @@ const COUNTED: Readonly<Record<string, string>> = {
   objects: 'object',
 };
 
-/** Formats a knob value. Numbers below a million have all their digits, and byte counts get a unit. */
+/** Formats a knob value with all its digits. Byte counts get a unit. */
 export function showKnob(name: string, value: KnobValue | undefined): string {
-  if (value === undefined) return '–';
-  if (typeof value === 'string') return value;
-  if (name.endsWith('Bytes')) return showBytes(value);
-  return value < 1e6 ? value.toLocaleString('en') : showCount(value);
+  if (typeof value !== 'number') return value ?? '–';
+  if (name.endsWith('Bytes')) return showBytes(value).replace(/^\d+/, '$& ').replace(/ $/, ' B');
+  return value.toLocaleString('en', { maximumFractionDigits: 9 });
 }
 
 /** Returns a phrase that can follow `with`: `2 clients`, `a window of 256`, `the direct link`. */
@@ -96,6 +100,14 @@ export function describeKnob(name: string, value: KnobValue | undefined): string
   if (Object.hasOwn(PHRASES, name)) return PHRASES[name](shown);
   if (Object.hasOwn(COUNTED, name)) return `${shown} ${value === 1 ? COUNTED[name] : name}`;
   return `${wordsOf(name)} ${shown}`;
+}
+
+/** Lists a point's values of some knobs, without articles: `2 clients, window of 16`. */
+export function describeKnobs(point: Point, knobs: readonly Knob[]): string {
+  return knobs
+    .filter(({ name }) => knobValue(point, name) !== undefined)
+    .map(({ name }) => describeKnob(name, knobValue(point, name)).replace(/^(?:an?|the) /, ''))
+    .join(', ');
 }
 
 /** Splits a name into words: `entryBytes` becomes `entry bytes`. */
@@ -116,38 +128,43 @@ export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-const UNITS = ['per_s', 'percent', 'bytes', 'ns', 'us', 'ms', 's'] as const;
+/** For each suffix of a metric's name: the unit for `humanise`, and the factor that converts to it. */
+const UNITS: readonly (readonly [suffix: string, unit: string, factor: number])[] = [
+  ['_per_s', '/s', 1],
+  ['_ns', 'ns', 1],
+  ['_us', 'ns', 1e3],
+  ['_ms', 'ns', 1e6],
+  ['_s', 'ns', 1e9],
+  ['_bytes', 'bytes', 1],
+  ['_percent', '%', 1],
+];
 
-export interface MetricWords {
-  /** The label for an axis or column, such as `latency, 99 %`. */
-  readonly label: string;
-  /** The name within a sentence, after `the`, such as `p99 latency` or `median gap`. */
-  readonly phrase: string;
-  /** A unit that `showValue` accepts. */
-  readonly unit: string;
+function unitOf(metric: string): (typeof UNITS)[number] {
+  return UNITS.find(([suffix]) => metric.endsWith(suffix)) ?? ['', '', 1];
 }
 
-/** Describes a metric, given its name, such as `latency_p99_us`. */
-export function describeMetric(name: string): MetricWords {
-  const unit = UNITS.find((one) => name.endsWith(`_${one}`)) ?? '';
-  const bare = unit === '' ? name : name.slice(0, -unit.length - 1);
-  const [, whole, part] = /^(.*)_(median|mean|max)$/.exec(bare) ?? [];
-  if (whole !== undefined) {
-    const phrase = `${part === 'max' ? 'longest' : part} ${wordsOf(whole)}`;
-    return { label: `${wordsOf(whole)}, ${part}`, phrase, unit };
-  }
-  const [, what, digits] = /^(.*)_p(\d+)$/.exec(bare) ?? [];
-  // The `%` distinguishes `aborted_percent` from the count `aborted`.
-  const label = unit === 'percent' ? `${wordsOf(bare)}, %` : wordsOf(bare);
-  if (what === undefined) return { label, phrase: wordsOf(bare), unit };
-  const quantity = what === 'service' ? 'service time' : wordsOf(what);
-  if (digits === '50') return { label: `${quantity}, median`, phrase: `median ${quantity}`, unit };
-  const percent = percentOf(digits);
-  const phrase = `p${percent} ${quantity}`;
-  return { label: `${quantity}, ${percent}\u00a0%`, phrase, unit };
+/** Formats a value in the unit that the metric's name ends with. */
+export function showMetric(value: number, metric: string): string {
+  const [, unit, factor] = unitOf(metric);
+  return humanise(value * factor, unit);
 }
 
-/** Converts `999` to `99.9`. */
-function percentOf(digits: string): string {
-  return digits.length > 2 ? `${digits.slice(0, 2)}.${digits.slice(2)}` : digits;
+/** Like `showMetric`, but a count has all its digits. */
+export function showExactly(value: number, metric: string): string {
+  const isCount = unitOf(metric)[0] === '' && Number.isInteger(value);
+  return isCount ? grouped(value) : showMetric(value, metric);
+}
+
+/** Formats a metric's name without its unit: `latency_p99_us` becomes `latency p99`. */
+export function metricName(metric: string): string {
+  return metric.slice(0, metric.length - unitOf(metric)[0].length).replaceAll('_', ' ');
+}
+
+/** Names a metric for an axis, a column or a sentence: `median latency`, `p99.9 service time`. */
+export function describeMetric(metric: string): string {
+  return metricName(metric)
+    .replace(/^service /, 'service time ')
+    .replace(/^(.*) (median|mean|max|p\d+)$/, '$2 $1')
+    .replace(/^p50 /, 'median ')
+    .replace(/^(p\d\d)(\d+) /, '$1.$2 ');
 }

@@ -1,43 +1,26 @@
 /** Tests reports of synthetic runs: their content, their accuracy, and that the page is self-contained. */
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RunTrial } from '../sweep/run-file.ts';
-import type { KnobValue } from '../sweep/trial.ts';
-import type { Figure } from './plot.ts';
-import {
-  type SyntheticRun,
-  shapes,
-  syntheticRun,
-  writeHistograms,
-} from './testing/synthetic-runs.ts';
+import { onlyIf } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { ResultsFolder } from '../sweep/results-folder.ts';
+import type { Section } from './chart.ts';
+import { type SyntheticRun, shapes, syntheticRun } from './testing/synthetic-runs.ts';
+import { outagesOf } from './timeline-section.ts';
 import { writeReport } from './write-report.ts';
 
-const report = suite('report of a sweep');
-let folder = '';
+const report = suite('write-report');
 
-report.before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'tangolog-report-'));
-});
-
-report.after(() => rm(folder, { recursive: true, force: true }));
-
-async function reportOf(run: SyntheticRun): Promise<string> {
-  const place = await mkdtemp(join(folder, 'run-'));
-  await writeHistograms(place, run);
-  await writeReport(place, run.file);
-  return readFile(join(place, 'report.html'), 'utf8');
-}
-
-const made = new Map<keyof typeof shapes, SyntheticRun>();
-
-/** Caches the runs, because their histograms take longer to build than the reports. */
-function madeUp(name: keyof typeof shapes): SyntheticRun {
-  const run = made.get(name) ?? syntheticRun(shapes[name]);
-  made.set(name, run);
-  return run;
+async function reportOf({ file, histograms }: SyntheticRun): Promise<string> {
+  const folder = await ResultsFolder.create(temporaryDirectory());
+  for (const [path, text] of histograms) writeFileSync(join(folder.path, path), text);
+  await writeReport(folder, file);
+  return readFileSync(join(folder.path, 'report.html'), 'utf8');
 }
 
 /** Returns the visible text of a page, with normalized spaces. */
@@ -49,120 +32,80 @@ function textOf(html: string): string {
     .replace(/ ([.,])/g, '$1');
 }
 
-function sectionsOf(html: string): string[] {
-  return Array.from(html.matchAll(/<section class="figure" id="(\w+)"/g), ([, id]) => id);
+function sectionsOf(html: string): Section[] {
+  return JSON.parse(/^reportPage\.start\((.*)\);$/m.exec(html)?.[1] ?? '');
 }
 
-/** Builds a run along one knob. `rates` has one rate per repeat, and `latency` is in microseconds. */
-function runOf(
-  knob: string,
-  points: readonly { value: KnobValue; rates: readonly number[]; latency?: number }[],
-): SyntheticRun {
-  const values = points.map(({ value }) => value);
-  const repeats = points[0].rates.length;
-  const { file } = syntheticRun({
-    workload: 'append',
-    knobs: { [knob]: values },
-    repeats,
-    trialsDone: 1,
-  });
-  const trials = points.flatMap(({ rates, latency = 10 }, point) =>
-    rates.map((rate, index): RunTrial => {
-      const figures = { rate_per_s: rate, latency_p50_us: latency * (1 + index / 100) };
-      return { ...file.trials[0], point, repeat: index + 1, figures, histogramFiles: {} };
-    }),
-  );
-  return { file: { ...file, trials }, histograms: new Map() };
-}
-
-for (const [name, sections] of [
-  ['append', ['load', 'knobs', 'percentiles']],
-  ['rate', ['knobs', 'percentiles']],
-  ['failover', ['timeline', 'load', 'knobs', 'percentiles']],
-  ['single', ['percentiles']],
-  ['interrupted', ['load', 'knobs', 'percentiles']],
+/** For each shape of a run: the sections of its report, and sentences that the report contains. */
+for (const [name, sections, ...sentences] of [
+  ['single', 'percentiles', 'Each point was measured once, so differences may be noise.'],
+  ['interrupted', 'load knobs percentiles', 'Incomplete: 28 of 45 trials are missing'],
+  [
+    'rate',
+    'knobs percentiles',
+    'The target rate of 900 K/s was not reached at 1 of 4 points',
+    /The target of 900 K appends\/s was reached with .*; the p99 latency is /,
+  ],
+  [
+    'failover',
+    'timeline load knobs percentiles',
+    'Sequencer killed at 600 ms: no operations for at least 40 ms.',
+    'Unit replaced at 900 ms: no pause in operations was detected.',
+  ],
 ] as const) {
-  report(`has the expected sections for the run: ${name}`, async () => {
-    const html = await reportOf(madeUp(name));
-    assert.equal(sectionsOf(html), sections);
-    const measured = new Set(madeUp(name).file.trials.map(({ point }) => point));
-    assert.is(
-      html.match(/<tr><t[hd] (?:scope="row" )?data-value/g)?.length,
-      measured.size,
-      'a row for each point',
-    );
+  report(`has the sections and findings of the run: ${name}`, async () => {
+    const run = syntheticRun(shapes[name]);
+    const html = await reportOf(run);
+    const ids = sectionsOf(html).map(({ id }) => id);
+    assert.is(ids.join(' '), sections);
+    const measured = new Set(run.file.trials.map(({ point }) => point));
+    assert.is(html.match(/<tr><td/g)?.length, measured.size, 'a row for each point');
+    for (const sentence of sentences) assert.match(textOf(html), sentence);
   });
 }
 
-report('fetches nothing, and lets no other script run', async () => {
-  const html = await reportOf(madeUp('append'));
+report('loads nothing, and has the licenses of its script', async () => {
+  const html = await reportOf(syntheticRun(shapes.single));
   assert.match(html, /Content-Security-Policy" content="default-src 'none'/);
-  assert.not.match(html, /\b(?:src|href|action)="(?!data:|#)/);
-  assert.not.match(html, /@import|url\(|\bfetch\(|XMLHttpRequest|WebSocket|\bimport\(/);
-  // uPlot's license notice contains its URL.
-  const addresses = new Set(html.match(/https?:\/\/[^\s"')]+/g));
-  assert.equal([...addresses], ['https://github.com/leeoniya/uPlot']);
-  assert.match(html, /Permission is hereby granted, free of charge/);
+  assert.not.match(html, /\b(?:src|href|action)="(?!data:)|@import|\bfetch\(|\bimport\(/);
+  for (const name of ['@observablehq/plot', 'd3-scale']) {
+    assert.match(html, new RegExp(`^${name} [\\d.]+\\s+Copyright`, 'm'));
+  }
 });
 
-report('escapes knob values that contain HTML', async () => {
-  const evil = '</script><script>alert(1)</script>"><img src=x>';
-  const run = syntheticRun({ workload: 'append', knobs: { store: ['a&b', evil] }, repeats: 2 });
-  const html = await reportOf(run);
+report('escapes knob values in the HTML, in the script and in the CSV', async () => {
+  const store = ['a,"b"', '</script><script>alert(1)</script>"><img src=x>'];
+  const html = await reportOf(syntheticRun({ workload: 'append', knobs: { store }, repeats: 2 }));
   assert.not.match(html, /<script>alert|<img/);
-  assert.is(html.match(/<script/g)?.length, 3);
-  assert.ok(html.includes('&lt;/script&gt;&lt;script&gt;alert(1)'));
-  const [, data] = /id="figures">(.*?)<\/script>/s.exec(html) ?? [];
-  assert.ok(JSON.stringify(JSON.parse(data)).includes('<script>alert(1)'));
+  assert.is(html.match(/<\/script/g)?.length, 1);
+  assert.equal(sectionsOf(html)[1].charts[0].panels[0].x.ticks, store);
+  const lines = decodeURIComponent(/text\/csv.*?,(.*?)"/.exec(html)?.[1] ?? '').split('\r\n');
+  assert.match(lines[0], /^workload,store,repeats,rate_per_s_median,rate_per_s_min,/);
+  assert.match(lines[1], /^append,"a,""b""",2,\d+/);
 });
 
 report('names the point with the highest rate in the headline', async () => {
-  const text = textOf(
-    await reportOf(
-      runOf('window', [
-        { value: 1, rates: [100e3, 101e3, 102e3, 103e3], latency: 10 },
-        { value: 64, rates: [1.88e6, 1.9e6, 1.91e6, 1.92e6], latency: 33 },
-        { value: 256, rates: [1.89e6, 1.9e6, 1.92e6, 1.93e6], latency: 120 },
-      ]),
-    ),
-  );
-  assert.match(
-    text,
-    /Highest rate: 1\.91 M appends\/s with a window of 256; the median latency is 122 µs\./,
-  );
+  const run = syntheticRun({ workload: 'append', knobs: { window: [1, 256, 4] }, repeats: 3 });
+  const headline =
+    /Highest rate: 1\.0\d M appends\/s with a window of 256; the median latency is 2\d\d µs/;
+  assert.match(textOf(await reportOf(run)), headline);
 });
 
 report('ends the percentile curve where fewer than ten values remain', async () => {
-  const { file, histograms } = madeUp('single');
-  const { count } = file.trials[0].figures;
-  assert.ok(count > 1e5 && count < 1e6, 'ten are beyond 99.99 %, fewer beyond 99.999 %');
-  const html = await reportOf({ file, histograms });
-  const [, data] = /id="figures">(.*?)<\/script>/s.exec(html) ?? [];
-  const [{ views }] = JSON.parse(data) as Figure[];
-  const last = views[0].panels[0].curves[0].line.at(-1)?.x ?? 0;
-  assert.ok(last >= 99.99 && last < 99.999, `the curve ends at ${last} %`);
-  assert.match(textOf(html), /Each point was measured once, so differences may be noise/);
+  const run = syntheticRun(shapes.single);
+  const { count, latency_p50_us: median } = run.file.trials[0].figures;
+  const [{ points }] = sectionsOf(await reportOf(run))[0].charts[0].panels[0].curves;
+  const above = count / Number(points.at(-1)?.x);
+  assert.ok(above >= 10 && above < 15, `${above} values lie above the end`);
+  assert.ok(Math.abs(points[2].y / median - 1) < 0.1, 'the third vertex is near the median');
 });
 
-report('warns of points that missed the target rate', async () => {
-  const text = textOf(await reportOf(madeUp('rate')));
-  assert.match(text, /The target rate of 900 K\/s was not reached at 1 of 4 points/);
-  assert.match(text, /The target of 900 K appends\/s was reached with .*; the p99 latency is /);
-});
-
-report('reports how long service stopped after a failure', async () => {
-  const text = textOf(await reportOf(madeUp('failover')));
-  assert.match(text, /Sequencer killed at 600 ms: no operations for at least 40\.?0? ms\./);
-  assert.match(text, /Unit replaced at 900 ms: no pause in operations was detected\./);
-});
-
-report('warns of missing, failed and disturbed trials', async () => {
-  const { file, histograms } = madeUp('interrupted');
+report('warns of failed and disturbed trials', async () => {
+  const { file, histograms } = syntheticRun(shapes.interrupted);
   const [first, second, ...rest] = file.trials;
   const failed = { ...first, figures: {}, histogramFiles: {}, notes: ['This trial failed: x.'] };
   const trials = [failed, { ...second, otherLoad: 0.4 }, ...rest];
   const text = textOf(await reportOf({ file: { ...file, trials }, histograms }));
-  assert.match(text, /Incomplete: 28 of 45 trials are missing/);
   assert.match(text, /1 of 45 trials failed and are omitted/);
   assert.match(text, /Other processes used over 10 % of the CPU in 1 of 16 trials, up to 40 %/);
   assert.match(text, /This trial failed: x\./);
@@ -175,21 +118,61 @@ report('writes a page for a run that was interrupted before its first trial', as
   assert.match(textOf(html), /No trial finished, so there are no results/);
 });
 
-report('adds filters if there are many curves', async () => {
+report('shows the knobs that exceed the palette as facets with the same scales', async () => {
   const knobs = {
     clients: [1, 2, 4],
     window: [1, 4, 16, 64],
     entryBytes: [64, 256],
-    units: [2, 4, 6],
+    units: [2, 4],
   };
   const html = await reportOf(syntheticRun({ workload: 'append', knobs, repeats: 1 }));
-  assert.match(html, /<fieldset class="filter"><legend>Entry bytes<\/legend>/);
-  const [, legend] = /<ul class="legend">(.*?)<\/ul>/s.exec(html) ?? [];
-  assert.match(
-    textOf(legend),
-    /^ ?1 client 2 clients 4 clients ?$/m,
-    'the legend names only the knob that varies',
-  );
+  const [two, four] = sectionsOf(html)[0].charts[0].panels;
+  assert.equal([two.note, four.note], ['2 units', '4 units']);
+  assert.equal([two.x, two.y, two.colours], [four.x, four.y, four.colours]);
+  assert.is(two.curves[1].name, '1 client, entries of 256 B');
+  assert.is(two.curves.flatMap(({ points }) => points).length, 3 * 4 * 2);
 });
+
+report('finds the longest outage between one event and the next', () => {
+  const events: Record<number, string> = { 3: 'a', 6: 'b', 9: 'c' };
+  const rows = [5, 0, 5, 0, 0, 5, 0, 0, 0, 5, 5].map((operations, index) => {
+    return { ms: (index + 1) * 10, operations, event: events[index] };
+  });
+  const outages = outagesOf(rows).map(({ event, atMs, ms }) => `${event} ${atMs} ${ms}`);
+  assert.equal(outages, ['a 30 20', 'b 60 30', 'c 90 0']);
+});
+
+const chromium = (process.env.PATH ?? '')
+  .split(delimiter)
+  .flatMap((folder) =>
+    ['chromium', 'chromium-browser', 'google-chrome'].map((name) => join(folder, name)),
+  )
+  .find((path) => existsSync(path));
+
+/** With these flags, Chromium opens no connections. Its sandbox does not work for root. */
+const FLAGS = [
+  ...['--headless', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-sync'],
+  ...['--disable-background-networking', '--disable-component-update', '--enable-logging=stderr'],
+  ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
+];
+
+onlyIf(chromium !== undefined, report)(
+  'is drawn by Chromium without console messages',
+  async () => {
+    const folder = temporaryDirectory();
+    const path = join(folder, 'report.html');
+    writeFileSync(path, await reportOf(syntheticRun(shapes.failover)));
+    const args = [...FLAGS, `--user-data-dir=${folder}`, '--dump-dom', pathToFileURL(path).href];
+    const options = { timeout: 300_000, maxBuffer: 2 ** 26 };
+    const { stdout, stderr } = await promisify(execFile)(chromium ?? '', args, options);
+    assert.is(
+      stdout.match(/<g aria-label="tip"/g)?.length,
+      4,
+      'one chart of each section is drawn',
+    );
+    assert.match(stdout, '>sequencer killed</text>');
+    assert.not.match(stderr, /CONSOLE/);
+  },
+);
 
 report.run();

@@ -1,46 +1,241 @@
 /**
- * Writes `report.html`, a self-contained file that loads no other resources.
- *
- *   a sweep, a model, experiments ──▶ plots (`Figure` in plot.ts) ──▶ page with uPlot and the code of page/
+ * Builds `report.html`, a self-contained page with a header, sections of charts, and tables. The charts are
+ * embedded as data (chart.ts), which the embedded script (page.ts) draws.
  */
-import { rename, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import type { Constant } from '../papers/paper-experiment.ts';
-import { paperExperiments } from '../papers/paper-experiments.ts';
-import { paperValues } from '../papers/paper-values.ts';
-import type { RunFile } from '../sweep/run-file.ts';
-import { knobFigure } from './knob-figure.ts';
-import { loadFigure } from './load-figure.ts';
-import { summarizeRun } from './measured-run.ts';
-import { type PaperParts, paperFigure } from './paper-figure.ts';
-import { percentileFigure } from './percentile-figure.ts';
-import { reportPage } from './report-page.ts';
-import { timelineFigure } from './timeline-figure.ts';
 
-/** The results that a paper's experiment has in addition to a sweep, or instead of one. */
-export interface ReportParts extends Omit<PaperParts, 'compared'> {
-  readonly constants?: readonly Constant[];
+import { createHash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { humanise } from '../../common/text/numbers.ts';
+import { listDetails, listParameters } from '../harness/result-table.ts';
+import type { Constant } from '../papers/paper-experiment.ts';
+import { type MeasuredRun, metricNames, summarizeRun } from '../sweep/measured-run.ts';
+import { csv, type ResultsFolder } from '../sweep/results-folder.ts';
+import type { RunFile } from '../sweep/run-file.ts';
+import { knobValue } from '../sweep/trial.ts';
+import type { Chart, Section } from './chart.ts';
+import { describeRun, factsOf, headlineOf, notesOf, titleOf, warningsOf } from './header.ts';
+import { pageStyle } from './page-style.ts';
+import { type ExperimentResults, type PaperResults, paperSection } from './paper-section.ts';
+import { knobSection, loadSection, percentileSection } from './sweep-sections.ts';
+import { timelineSection } from './timeline-section.ts';
+import { capitalize, describeMetric, showExactly, showKnob, wordsOf } from './words.ts';
+
+/** Writes the report into the folder that has the run's histograms. */
+export async function writeReport(
+  folder: ResultsFolder,
+  file: RunFile,
+  paper?: PaperResults,
+): Promise<void> {
+  const run = summarizeRun(file);
+  const sections = [
+    ...(paper ? [paperSection(run, paper)] : []),
+    ...[timelineSection, loadSection, knobSection, percentileSection].map((build) =>
+      build(run, folder.path),
+    ),
+  ].filter(({ charts }) => charts.some(({ panels }) => panels.length > 0));
+  const bundle = await readFile(new URL('./page.js', import.meta.url), 'utf8');
+  // Escape `<`, so that no value can close the script element.
+  const script = `${bundle}\nreportPage.start(${JSON.stringify(sections).replaceAll('<', '\\u003c')});\n`;
+  const hash = createHash('sha256').update(script).digest('base64');
+  // Forbid all network requests and all other scripts, even if a value contains markup.
+  const policy = `default-src 'none'; style-src 'unsafe-inline'; img-src data:; script-src 'sha256-${hash}'`;
+  const page = html`<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta http-equiv="Content-Security-Policy" content="${policy}">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>${titleOf(run, paper)} – tangolog</title>
+<link rel="icon" href="data:,">
+<style>${new Html(pageStyle)}</style>
+</head>
+<body>
+${headerHtml(run, paper)}
+<main>
+<noscript><p class="warning">The charts need JavaScript. The tables list all measured results.</p></noscript>
+${sections.map(sectionHtml)}
+${paper?.experiment.constants && constantsTable(paper.experiment.constants())}
+${file.points.length > 0 && pointsTable(run)}
+${paper?.experiments.map(resultsTable)}
+</main>
+<script>${new Html(script)}</script>
+</body>
+</html>
+`;
+  await folder.replace('report.html', page.text);
 }
 
-/** Writes the report into `folder`, where the run's histograms are. Replaces an old report atomically. */
-export async function writeReport(
-  folder: string,
-  file: RunFile,
-  parts: ReportParts = {},
-): Promise<void> {
-  const run = summarizeRun(folder, file);
-  const { compared = [] } = paperExperiments.find(({ name }) => name === file.paper) ?? {};
-  const ofSweep =
-    run.points.length === 0
-      ? []
-      : [timelineFigure(run), loadFigure(run), knobFigure(run), percentileFigure(run)];
-  const figures = [paperFigure(run, paperValues, { ...parts, compared }), ...ofSweep];
-  const page = await reportPage(
-    run,
-    figures.filter((figure) => figure !== undefined),
-    parts,
+/** Markup, which `html` does not escape. */
+class Html {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+type Content = Html | string | number | false | undefined | readonly Content[];
+
+/** A template tag that escapes text, joins arrays, and omits `false` and `undefined`. */
+function html(parts: TemplateStringsArray, ...values: Content[]): Html {
+  const render = (value: Content): string => {
+    if (value instanceof Html) return value.text;
+    if (Array.isArray(value)) return value.map(render).join('');
+    if (value === false || value === undefined) return '';
+    return String(value).replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`);
+  };
+  return new Html(parts.map((part, index) => part + render(values[index])).join(''));
+}
+
+function listHtml(className: string, sentences: readonly string[]): Content {
+  const items = sentences.map((text) => html`<li>${text}</li>`);
+  return items.length > 0 && html`<ul class="${className}">${items}</ul>`;
+}
+
+function factHtml(name: string, value: Content, meaning?: string): Html {
+  return html`<div><dt>${name}</dt><dd>${value} <small>${meaning}</small></dd></div>`;
+}
+
+function headerHtml(run: MeasuredRun, paper?: PaperResults): Html {
+  const setups = paper && [
+    factHtml('The paper', paper.experiment.paper),
+    factHtml('Here', paper.experiment.here),
+  ];
+  const command = html`<code>tangolog ${run.file.command.join(' ')}</code>`;
+  return html`<header>
+<h1>${titleOf(run, paper)}</h1>
+<p class="headline">${headlineOf(run)}</p>
+${listHtml('warning', warningsOf(run, paper))}
+<p>${describeRun(run, paper)}</p>
+<dl class="setup">${setups}${factHtml('Command', command)}</dl>
+<dl class="facts">${factsOf(run, paper).map((fact) => factHtml(...fact))}</dl>
+${listHtml('notes', notesOf(run))}
+</header>`;
+}
+
+function section(id: string, title: string, control: Content, content: Content): Html {
+  return html`<section id="${id}">
+<div class="heading"><h2>${title}</h2>${control}</div>
+${content}
+</section>`;
+}
+
+function sectionHtml({ id, title, choice, charts, first = 0 }: Section): Html {
+  const options = charts.map(
+    ({ name }, i) => html`<option${i === first && ' selected'}>${name}</option>`,
   );
-  const path = join(folder, 'report.html');
-  await writeFile(`${path}.new`, page);
-  await rename(`${path}.new`, path);
+  const list = charts.length > 1 && html`<label>${choice} <select>${options}</select></label>`;
+  return section(id, title, list, charts.map(chartHtml));
+}
+
+function chartHtml({ panels, findings = [], caption }: Chart): Html {
+  const elements = panels.map(({ heading, note, x, y }) => {
+    const label = `${y.label} by ${x.label.toLowerCase()}`;
+    return html`<div class="panel">${heading && html`<h3>${heading}</h3>`}<small>${note}</small>
+<div class="plot" role="img" aria-label="${label}"></div><small class="across">${x.label}</small></div>`;
+  });
+  return html`<figure class="chart" hidden><div class="panels">${elements}</div>
+<figcaption>${findings.map((text) => html`<p>${text}</p>`)}<small>${caption}</small></figcaption>
+</figure>`;
+}
+
+/** Each row is a list of cells. */
+function table(caption: string, heads: readonly Content[], rows: readonly Content[]): Html {
+  return html`<div class="scroll" tabindex="0"><table>
+<caption>${caption}</caption>
+<thead><tr>${heads.map((head) => html`<th scope="col">${head}</th>`)}</tr></thead>
+<tbody>${rows.map((cells) => html`<tr>${cells}</tr>\n`)}</tbody>
+</table></div>`;
+}
+
+/** `value` is the key by which page.ts sorts the rows. */
+function cell(text: string | number, small = '', value: string | number = ''): Html {
+  return html`<td data-value="${value}">${text}<small>${small}</small></td>`;
+}
+
+/** Lists the points that have a successful trial, with a link that downloads them as CSV. */
+function pointsTable(run: MeasuredRun): Html {
+  if (run.points.length === 0) return html`<p>No trial finished, so there are no results.</p>`;
+  const knobs = run.varying.map(({ name }) => name);
+  const names = metricNames(run);
+  const rows = run.points.map(({ point, trials, metrics }) => [
+    knobs.map((name) => cell(showKnob(name, knobValue(point, name)), '', knobValue(point, name))),
+    cell(trials.length, '', trials.length),
+    names.map((name) => {
+      if (!(name in metrics)) return cell('–');
+      const { median, min, max } = metrics[name];
+      const range = min === max ? '' : `${showExactly(min, name)} … ${showExactly(max, name)}`;
+      return cell(showExactly(median, name), range, median);
+    }),
+  ]);
+  // The `%` distinguishes `aborted_percent` from the count `aborted`.
+  const labels = names.map(
+    (name) => describeMetric(name) + (name.endsWith('_percent') ? ', %' : ''),
+  );
+  const heads = [...knobs.map(wordsOf), 'repeats', ...labels];
+  const buttons = heads.map((head) => html`<button type="button">${capitalize(head)}</button>`);
+  const caption =
+    run.file.repeats === 1
+      ? 'Each point was measured once.'
+      : 'Each cell shows the median of the repeats, with their minimum and maximum below it.';
+  const url = `data:text/csv;charset=utf-8,${encodeURIComponent(pointsCsv(run))}`;
+  const link = html`<a download="points.csv" href="${url}">Download as CSV</a>`;
+  return section('points', 'All points', link, table(caption, buttons, rows));
+}
+
+/** Returns CSV with one column per knob and three per metric: `NAME_median`, `NAME_min` and `NAME_max`. */
+function pointsCsv(run: MeasuredRun): string {
+  const knobs = [...new Set(run.points.flatMap(({ point }) => Object.keys(point.knobs)))];
+  const columns = metricNames(run).flatMap((name) =>
+    (['median', 'min', 'max'] as const).map((part) => ({ name, part })),
+  );
+  const rows = run.points.map(({ point, trials, metrics }) => [
+    point.workload,
+    ...knobs.map((name) => point.knobs[name]),
+    trials.length,
+    ...columns.map(({ name, part }) => metrics[name]?.[part]),
+  ]);
+  return csv([
+    ['workload', ...knobs, 'repeats', ...columns.map(({ name, part }) => `${name}_${part}`)],
+    ...rows,
+  ]);
+}
+
+/** Lists the results and notes of one experiment. */
+function resultsTable({ name, title, results, notes }: ExperimentResults): Html {
+  const hasLimit = results.some(({ limit }) => limit !== undefined);
+  const rows = results.map((result) => {
+    const { parameters, value, unit, limit = Number.NaN, peers = {} } = result;
+    const ofPeers = Object.entries(peers).map(
+      ([peer, theirs]) => `${peer} ${humanise(theirs, unit)}`,
+    );
+    const details = [listDetails(result), ...ofPeers].filter(Boolean).join(', ');
+    const cells = [
+      cell(result.name),
+      cell(listParameters(parameters)),
+      cell(humanise(value, unit), details),
+    ];
+    return [cells, hasLimit && cell(humanise(limit, unit))];
+  });
+  const heads = ['Result', 'Parameters', 'Value', ...(hasLimit ? ['Limit'] : [])];
+  const content = [
+    table(`Results of the experiment ${name}.`, heads, rows),
+    listHtml('notes', notes),
+  ];
+  return section(name, title, false, content);
+}
+
+function constantsTable(constants: readonly Constant[]): Html {
+  const rows = constants.map(({ what, paper, here }) => [
+    cell(capitalize(what)),
+    cell(paper),
+    cell(here),
+  ]);
+  const caption = 'Constants of this implementation. They are not measured.';
+  return section(
+    'constants',
+    'Sizes and limits',
+    false,
+    table(caption, ['What', 'The paper', 'Here'], rows),
+  );
 }

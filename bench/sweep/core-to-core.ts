@@ -99,7 +99,10 @@ function awaitTurn(baton: Baton): void {
     for (let spin = 0; spin < SPINS_PER_CLOCK_READ; spin++) if (baton.isTurnOf(Turn.MAIN)) return;
     deadlineMs ||= performance.now() + REPLY_MS_MAX;
     if (performance.now() > deadlineMs) {
-      throw new Error(`the other thread did not respond within ${REPLY_MS_MAX} ms`);
+      throw new Error(
+        `the core-to-core latency cannot be measured, because a thread did not respond: ` +
+          `waitedMs=${REPLY_MS_MAX}; run the command again when the machine is less busy`,
+      );
     }
   }
 }

@@ -9,14 +9,14 @@
  *
  * The papers' experiments add model.csv, constants.txt and experiments.json.
  */
+
 import { access, constants, mkdir, readdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeFromCompressedBase64 } from 'hdr-histogram-js';
 import { UsageError } from '../../common/text/option-values.ts';
 import { makeFolder } from '../../runtime/store/disk-folder.ts';
-import { resultsCsv, timelineCsv } from './results-csv.ts';
-import type { RunFile } from './run-file.ts';
-import type { PlannedTrial } from './trial-order.ts';
+import type { RunFile, RunTrial } from './run-file.ts';
+import type { PlannedTrial } from './trial-runner.ts';
 
 const HISTOGRAMS = 'histograms';
 /** The rows of an .hgrm file for each halving of the distance to 100 %, as in the HdrHistogram tools. */
@@ -59,21 +59,16 @@ export class ResultsFolder {
     return files;
   }
 
-  /** Writes files, given as a map from file name to content. */
-  async add(files: Readonly<Record<string, string>>): Promise<void> {
-    for (const [name, text] of Object.entries(files)) await this.#replace(name, text);
-  }
-
   /** Rewrites the files that describe the run. */
   async write(run: RunFile): Promise<void> {
     const timeline = timelineCsv(run.trials);
-    if (timeline !== undefined) await this.#replace('timeline.csv', timeline);
-    await this.#replace('results.csv', resultsCsv(run));
-    await this.#replace('run.json', `${JSON.stringify(run, null, 2)}\n`);
+    if (timeline !== undefined) await this.replace('timeline.csv', timeline);
+    await this.replace('results.csv', resultsCsv(run));
+    await this.replace('run.json', `${JSON.stringify(run, null, 2)}\n`);
   }
 
   /** Replaces a file atomically, so that a reader never sees a partial file. */
-  async #replace(name: string, text: string): Promise<void> {
+  async replace(name: string, text: string): Promise<void> {
     const path = join(this.path, name);
     await writeFile(`${path}.new`, text);
     await rename(`${path}.new`, path);
@@ -83,4 +78,64 @@ export class ResultsFolder {
 function percentilesOf(encoded: string): string {
   const histogram = decodeFromCompressedBase64(encoded);
   return histogram.outputPercentileDistribution(TICKS_PER_HALF_DISTANCE, NS_PER_US);
+}
+
+type Cell = string | number | undefined;
+
+/** Returns the text of results.csv. Knobs are named in snake case, and a failed trial has no metrics. */
+function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): string {
+  const knobs = namesOf(points.map((point) => point.knobs));
+  const metrics = namesOf(trials.map((trial) => trial.figures));
+  const columns = knobs.map((name) =>
+    name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+  );
+  const heads = ['workload', ...columns, 'point', 'repeat', ...metrics, 'other_load'];
+  return csv([
+    heads,
+    ...trials.map(({ point, repeat, figures, otherLoad }) => [
+      points[point].workload,
+      ...knobs.map((name) => points[point].knobs[name]),
+      point,
+      repeat,
+      ...metrics.map((name) => figures[name]),
+      otherLoad,
+    ]),
+  ]);
+}
+
+/** Returns the text of timeline.csv, or undefined if no trial has a timeline. */
+function timelineCsv(trials: readonly RunTrial[]): string | undefined {
+  const rows = trials.flatMap(({ point, repeat, timeline = [] }) =>
+    timeline.map(({ ms, operations, event }) => [point, repeat, ms, operations, event]),
+  );
+  if (rows.length === 0) return undefined;
+  return csv([['point', 'repeat', 'end_ms', 'operations', 'event'], ...rows]);
+}
+
+/**
+ * Returns the distinct keys of all records. Each key is inserted after the key that precedes it in the first
+ * record that has it.
+ */
+export function namesOf(records: readonly object[]): string[] {
+  const names: string[] = [];
+  for (const record of records) {
+    let before = -1;
+    for (const name of Object.keys(record)) {
+      const at = names.indexOf(name);
+      if (at < 0) names.splice(before + 1, 0, name);
+      before = at < 0 ? before + 1 : at;
+    }
+  }
+  return names;
+}
+
+/** Formats rows as RFC 4180 CSV. Missing values and non-finite numbers become empty cells. */
+export function csv(rows: readonly (readonly Cell[])[]): string {
+  return rows.map((row) => `${row.map(cellText).join(',')}\r\n`).join('');
+}
+
+function cellText(cell: Cell): string {
+  if (cell === undefined || (typeof cell === 'number' && !Number.isFinite(cell))) return '';
+  const text = String(cell);
+  return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

@@ -1,17 +1,17 @@
 /** Tests the command line of a sweep: its options, their errors, and the resulting trials. */
+
 import { extname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../common/text/option-values.ts';
+import { thrownBy } from '../../shared-memory/testing/fixtures.ts';
 import { syntheticRun } from '../report/testing/synthetic-runs.ts';
-import { parseKnob } from './knob-options.ts';
-import { combineKnobs, labelOf, POINTS_MAX, varyingKnobs } from './points.ts';
-import { sweepCommand } from './sweep-command.ts';
-import { SweepProgress } from './sweep-progress.ts';
-import { formatSweepPlan } from './sweep-summary.ts';
+import { mergeNotes } from './measured-run.ts';
+import { combineKnobs, POINTS_MAX, parseKnob, sweepCommand } from './sweep-command.ts';
+import { formatSweepPlan, withItemProgress } from './sweep-output.ts';
 import { workloads } from './testing/tiny-workloads.ts';
-import { mergeNotes } from './trial-notes.ts';
-import { orderTrials } from './trial-order.ts';
+import { labelOf, varyingKnobs } from './trial.ts';
+import { orderTrials } from './trial-runner.ts';
 
 const [tiny] = workloads;
 const place = {
@@ -48,14 +48,9 @@ for (const [args, message] of [
   command(`rejects ${args} before anything runs`, async () => {
     const parts = ['tiny', ...args.split(' ')];
     const bench = await sweepCommand(parts, () => {}, place);
-    try {
-      await bench?.parseAsync(parts, { from: 'user' });
-      assert.unreachable();
-    } catch (error) {
-      assert.instance(error, UsageError);
-      if (typeof message === 'string') assert.is((error as Error).message, message);
-      else assert.match((error as Error).message, message);
-    }
+    const error = await thrownBy(() => bench?.parseAsync(parts, { from: 'user' }));
+    assert.instance(error, UsageError);
+    assert.match((error as Error).message, message);
   });
 }
 
@@ -165,12 +160,12 @@ command('estimates the remaining time from the finished trials', () => {
   let now = 0;
   let text = '';
   const stream = { write: (line: string) => (text += line) };
-  using progress = new SweepProgress(stream, 100, () => now);
-  progress.begin('a');
-  now = 2000;
-  progress.begin('b');
-  now = 160_000;
-  progress.begin('c');
+  const endsMs: Record<string, number> = { a: 2000, b: 160_000 };
+  const items = ['a', 'b', ...Array(98).fill('c')];
+  for (const { item } of withItemProgress(items, 'trial', String, stream, () => now)) {
+    if (item === 'c') break;
+    now = endsMs[item];
+  }
   assert.is(
     text,
     'trial 1 of 100: a\ntrial 2 of 100, 3 min 18 s left: b\ntrial 3 of 100, 2 h 10 min left: c\n',

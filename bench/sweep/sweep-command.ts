@@ -2,20 +2,23 @@
  * `tangolog bench WORKLOAD` sweeps over the knobs of a built-in workload or a module, and `tangolog bench T5`
  * runs a paper's experiment. The first argument determines the available options, so it is extracted first.
  */
+
 import { Command, Option } from 'commander';
 import {
   type Bounds,
+  bytesOption,
+  flagOf,
   integerOption,
   numberOption,
+  showBytes,
   UsageError,
+  wordOption,
 } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
-import type { Workload } from '../workloads/workloads.ts';
-import { DEFAULT_TRIALS, QUICK_TRIALS } from './default-trials.ts';
-import { addKnobs, type KnobLists } from './knob-options.ts';
+import type { KnobDefinition, Workload } from '../workloads/workloads.ts';
 import { loadWorkloads, moduleUrlOf } from './load-workloads.ts';
-import { combineKnobs } from './points.ts';
 import type { SweepContext } from './sweep.ts';
+import { DEFAULT_TRIALS, type KnobValue, type Point, QUICK_TRIALS } from './trial.ts';
 
 const SECONDS: Bounds = { min: 0.01, max: 3600 };
 const REPEATS: Bounds = { min: 1, max: 1000 };
@@ -117,7 +120,8 @@ function splitArguments(args: readonly string[]): { name?: string; flags: readon
   return names.length === 0 ? { flags } : { name: names[0], flags };
 }
 
-interface CommonFlags {
+/** The options of a sweep and of a paper's experiment. See `addCommonOptions`. */
+export interface CommonFlags {
   readonly seconds?: number;
   readonly repeat?: number;
   readonly out?: string;
@@ -163,12 +167,12 @@ function workloadCommand(
       points,
       seconds: flags.seconds ?? defaults.seconds,
       repeats: flags.repeat ?? defaults.repeats,
-      ...(rate === undefined ? {} : { rate }),
-      ...(seed === undefined ? {} : { seed }),
-      ...(folder && { folder }),
+      rate,
+      seed,
+      folder,
       command: ['bench', ...args],
     };
-    onExit(await runSweep(sweep, context));
+    onExit((await runSweep(sweep, context)).exitCode);
   });
 }
 
@@ -185,9 +189,7 @@ function paperCommand(name: string, args: readonly string[], onExit: OnExit): Co
     .argument('<experiment>', 'the experiment of a paper');
   return addCommonOptions(command).action(async (_name: string, flags: CommonFlags) => {
     const { runPaper } = await import('../papers/run-paper.ts');
-    const { repeat, ...options } = flags;
-    const repeats = repeat === undefined ? {} : { repeats: repeat };
-    onExit(await runPaper(name, { ...options, ...repeats, command: ['bench', ...args] }));
+    onExit(await runPaper(name, { ...flags, command: ['bench', ...args] }));
   });
 }
 
@@ -211,4 +213,93 @@ function addCommonOptions(command: Command): Command {
     )
     .option('--out <folder>', 'a new folder for results.csv, run.json, histograms and report.html')
     .option('--quick', 'a smoke test with one very short trial per point');
+}
+
+/** The distinct values of each knob in the order given, by knob name. */
+type KnobLists = Readonly<Record<string, readonly KnobValue[]>>;
+
+/** Adds an option for each knob, which accepts a list: `--clients 1,2,4`, `--entry-bytes 64,4KiB`. */
+function addKnobs(command: Command, knobs: readonly KnobDefinition[]): void {
+  for (const knob of knobs) {
+    const option = new Option(
+      `${flagOf(knob.name)} <list>`,
+      `${knob.description} [${rangeOf(knob)}]`,
+    );
+    option
+      .argParser((text) => parseKnob(knob, text))
+      .default([knob.defaultValue], show(knob, knob.defaultValue));
+    command.addOption(option);
+  }
+}
+
+/** Parses a list of values. Throws a UsageError that states the allowed values. */
+export function parseKnob(knob: KnobDefinition, text: string): readonly KnobValue[] {
+  const flag = flagOf(knob.name);
+  const parse = parserOf(knob, flag);
+  const values = text.split(',').map((part) => {
+    if (part.trim() === '') {
+      throw new UsageError(`${flag} must be a value or a comma-separated list: ${flag}=${text}`);
+    }
+    return parse(part.trim());
+  });
+  return [...new Set(values)];
+}
+
+function parserOf(knob: KnobDefinition, flag: string): (text: string) => KnobValue {
+  const { values, isBytes, isFraction } = knob;
+  if (!('min' in values)) return wordOption(flag, values);
+  if (isBytes) return bytesOption(flag, values);
+  return isFraction ? numberOption(flag, values) : integerOption(flag, values);
+}
+
+function rangeOf(knob: KnobDefinition): string {
+  const { values } = knob;
+  if (!('min' in values)) return values.join(' or ');
+  return `from ${show(knob, values.min)} to ${show(knob, values.max)}`;
+}
+
+function show({ isBytes }: KnobDefinition, value: KnobValue): string {
+  return isBytes && typeof value === 'number' ? showBytes(value) : String(value);
+}
+
+/** The limit catches mistakes: with the default trials, this many points run for more than half a day. */
+export const POINTS_MAX = 10_000;
+
+interface Combinations {
+  /** Never empty. The last knob varies fastest. */
+  readonly points: readonly Point[];
+  /** The distinct error messages of the combinations that were omitted as invalid. */
+  readonly leftOut: readonly string[];
+}
+
+/** Throws a UsageError if there are too many combinations or no valid one. */
+export function combineKnobs(
+  workload: Pick<Workload, 'name' | 'check'>,
+  lists: KnobLists,
+  rate?: number,
+): Combinations {
+  const count = Object.values(lists).reduce((product, { length }) => product * length, 1);
+  if (count > POINTS_MAX) {
+    throw new UsageError(
+      `a sweep has at most ${POINTS_MAX} points: points=${count}; list fewer values`,
+    );
+  }
+  let all: Point['knobs'][] = [{}];
+  for (const [name, values] of Object.entries(lists)) {
+    all = all.flatMap((knobs) => values.map((value) => ({ ...knobs, [name]: value })));
+  }
+  const points: Point[] = [];
+  const leftOut = new Set<string>();
+  for (const knobs of all) {
+    const point = { workload: workload.name, knobs };
+    try {
+      workload.check(point, rate);
+      points.push(point);
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      leftOut.add(error.message);
+    }
+  }
+  if (points.length === 0) throw new UsageError([...leftOut][0]);
+  return { points, leftOut: [...leftOut] };
 }

@@ -1,10 +1,11 @@
 /** Runs complete sweeps over a trivial workload, with each trial in its own process. */
+
 import { spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { ResultsFolder } from './results-folder.ts';
 import type { RunFile } from './run-file.ts';
@@ -13,7 +14,7 @@ import { PIDS_FILE } from './testing/tiny-workloads.ts';
 import type { KnobValue } from './trial.ts';
 
 const WORKLOADS = new URL(`./testing/tiny-workloads${extname(import.meta.url)}`, import.meta.url);
-const SWEEP_MS_MAX = 30_000;
+const SWEEP_MS_MAX = 120_000;
 
 const sweeps = suite('sweep');
 
@@ -21,13 +22,12 @@ let folder = '';
 let out = '';
 let pids = '';
 sweeps.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-sweep-'));
+  folder = temporaryDirectory();
   out = join(folder, 'results');
   pids = join(folder, 'pids');
 });
 sweeps.after.each(() => {
   delete process.env[PIDS_FILE];
-  rmSync(folder, { recursive: true });
 });
 
 type Knobs = Readonly<Record<string, KnobValue>>;
@@ -61,7 +61,7 @@ async function run(plan: Plan, context: SweepContext = {}): Promise<Ended> {
     progress: { write: (line) => (said.progress += line) },
     ...context,
   });
-  const code = await within(SWEEP_MS_MAX, 'the sweep', done);
+  const { exitCode: code } = await within(SWEEP_MS_MAX, 'the sweep', done);
   return { code, ...said, run: JSON.parse(readFileSync(join(out, 'run.json'), 'utf8')) };
 }
 

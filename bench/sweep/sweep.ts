@@ -4,34 +4,37 @@
  *   points × repeats ──▶ shuffle ──▶ trial, trial, trial … ──▶ table
  *                                      └──▶ results.csv, run.json, histograms/ ──▶ report.html
  */
+import { createRequire } from 'node:module';
 import { interruptible } from '../../common/interrupts.ts';
+import { readMachine } from '../../common/text/machine.ts';
 import type { ProgressStream } from '../../common/text/progress.ts';
-import type { writeReport } from '../report/write-report.ts';
-import { beginRun, type GrowingRun, type RunPlan } from './begin-run.ts';
-import { labelOf, varyingKnobs } from './points.ts';
+import { commitOfSource } from '../harness/source-commit.ts';
+import type { PaperResults } from '../report/paper-section.ts';
+import { writeReport } from '../report/write-report.ts';
+import { measureCoreToCore } from './core-to-core.ts';
 import type { ResultsFolder } from './results-folder.ts';
-import type { RunFile, RunTrial } from './run-file.ts';
-import { SweepProgress } from './sweep-progress.ts';
-import { formatSweepPlan, formatSweepResults } from './sweep-summary.ts';
-import { orderTrials, type PlannedTrial } from './trial-order.ts';
-import { runTrial, type TrialOutcome } from './trial-runner.ts';
+import { RUN_FORMAT, type RunFile, type RunTrial } from './run-file.ts';
+import { formatSweepPlan, formatSweepResults, withItemProgress } from './sweep-output.ts';
+import { labelOf, varyingKnobs } from './trial.ts';
+import { orderTrials, type PlannedTrial, runTrial, type TrialOutcome } from './trial-runner.ts';
 
 const EXIT_FAILED = 1;
 /** The exit code that shells use for SIGINT. */
-const EXIT_INTERRUPTED = 130;
+export const EXIT_INTERRUPTED = 130;
 const INTERRUPTS = ['SIGINT', 'SIGTERM'] as const;
 /** The exclusive upper bound of a random seed. */
 const SEED_END = 2 ** 32;
 /** The width of the table if standard output is not a terminal. */
 const DEFAULT_COLUMNS = 120;
 
-export interface Sweep extends RunPlan {
+export interface Sweep extends Pick<RunFile, 'command' | 'seconds' | 'repeats' | 'points'> {
+  readonly rate?: number | undefined;
   /** The folder for all results. Without it, the results are only printed. */
-  readonly folder?: ResultsFolder;
-  /** Writes report.html at the end. Defaults to `writeReport`. */
-  readonly report?: typeof writeReport;
+  readonly folder?: ResultsFolder | undefined;
   /** The seed for the order of the trials. */
-  readonly seed?: number;
+  readonly seed?: number | undefined;
+  /** The paper's experiment that the sweep is a part of. */
+  readonly paper?: PaperResults;
 }
 
 /** The dependencies of a sweep, which tests replace. */
@@ -47,81 +50,77 @@ export interface SweepContext {
 }
 
 /**
- * Resolves to the exit code: 0 on success, 1 if a trial failed (the others still run) or the report could
- * not be written, and 130 after an interrupt. After an interrupt, the folder contains the finished trials.
+ * The exit code is 0 on success, 1 if a trial failed (the others still run) or the report could not be
+ * written, and 130 after an interrupt. After an interrupt, the folder contains the finished trials.
  */
-export async function runSweep(sweep: Sweep, context: SweepContext = {}): Promise<number> {
-  const { print = console.log, progress: stream = process.stderr } = context;
-  const { folder } = sweep;
+export async function runSweep(
+  sweep: Sweep,
+  context: SweepContext = {},
+): Promise<{ exitCode: number; run: RunFile }> {
+  const { print = console.log, progress = process.stderr, workloads, deadlineMs } = context;
+  const { points, seconds, rate, folder, seed = Math.floor(Math.random() * SEED_END) } = sweep;
+  // Record a command line that reproduces the order of the trials.
+  const command = [...sweep.command, ...(sweep.seed === undefined ? ['--seed', `${seed}`] : [])];
+  const varying = varyingKnobs(points);
+  const label = ({ point, repeat }: PlannedTrial) =>
+    `${labelOf(points[point], varying)}, repeat ${repeat}`;
   return interruptible(INTERRUPTS, async (stop) => {
-    const seed = sweep.seed ?? Math.floor(Math.random() * SEED_END);
-    // Record a command line that reproduces the order of the trials.
-    const { command: given } = sweep;
-    const command = sweep.seed === undefined ? [...given, '--seed', String(seed)] : given;
-    const run = await beginRun({ ...sweep, command }, context.measureCoreToCoreNs);
+    const run = await beginRun({ ...sweep, command }, context);
     print(formatSweepPlan(run, seed));
     await folder?.write(run);
-    const order = orderTrials(sweep.points.length, sweep.repeats, seed);
-    using progress = new SweepProgress(stream, order.length);
-    const failures = await runTrials({ run, order, folder, progress, context, stop });
-    progress[Symbol.dispose]();
+    let exitCode = 0;
+    const order = orderTrials(points.length, sweep.repeats, seed);
+    for (const { item, erase } of withItemProgress(order, 'trial', label, progress)) {
+      const startedAt = new Date().toISOString();
+      const trial = {
+        point: points[item.point],
+        repeat: item.repeat,
+        seconds,
+        ...(rate && { rate }),
+      };
+      const outcome = await runTrial(trial, { stop, workloads, deadlineMs });
+      if (outcome === 'interrupted') break;
+      if ('failure' in outcome) {
+        exitCode = EXIT_FAILED;
+        erase();
+        progress.write(`The trial ${label(item)} ${outcome.failure}.\n`);
+      }
+      run.trials.push({ ...item, startedAt, ...(await saveTrial(item, outcome, folder)) });
+      await folder?.write(run);
+    }
     print(formatSweepResults(run, process.stdout.columns || DEFAULT_COLUMNS));
-    const isReported = folder === undefined || (await report(sweep, folder, run, progress));
-    if (folder !== undefined) print(`\nwritten to ${folder.path}`);
-    if (stop.aborted) return EXIT_INTERRUPTED;
-    return failures > 0 || !isReported ? EXIT_FAILED : 0;
+    if (folder !== undefined) {
+      // The other files are valid without the report.
+      await writeReport(folder, run, sweep.paper).catch((error: Error) => {
+        exitCode = EXIT_FAILED;
+        progress.write(`Could not write report.html: ${error.message}\n`);
+      });
+      print(`\nwritten to ${folder.path}`);
+    }
+    return { exitCode: stop.aborted ? EXIT_INTERRUPTED : exitCode, run };
   });
 }
 
-/** Writes the report and resolves to whether that succeeded. The other files are valid without it. */
-async function report(
-  sweep: Sweep,
-  { path }: ResultsFolder,
-  run: RunFile,
-  progress: SweepProgress,
-): Promise<boolean> {
-  try {
-    const defaultWriter = await import('../report/write-report.ts');
-    await (sweep.report ?? defaultWriter.writeReport)(path, run);
-    return true;
-  } catch (error) {
-    progress.print(`Could not write report.html: ${(error as Error).message}`);
-    return false;
-  }
-}
-
-interface Trials {
-  readonly run: GrowingRun;
-  readonly order: readonly PlannedTrial[];
-  readonly folder: ResultsFolder | undefined;
-  readonly progress: SweepProgress;
-  readonly context: SweepContext;
-  readonly stop: AbortSignal;
-}
-
-/** Resolves to the number of failed trials. */
-async function runTrials({ run, order, folder, progress, context, stop }: Trials): Promise<number> {
-  const varying = varyingKnobs(run.points);
-  let failures = 0;
-  for (const planned of order) {
-    const { seconds, rate } = run;
-    const { repeat } = planned;
-    const point = run.points[planned.point];
-    const label = `${labelOf(point, varying)}, repeat ${repeat}`;
-    progress.begin(label);
-    const startedAt = new Date().toISOString();
-    const trial = { point, repeat, seconds, ...(rate === undefined ? {} : { rate }) };
-    const { workloads, deadlineMs } = context;
-    const outcome = await runTrial(trial, { stop, workloads, deadlineMs });
-    if (outcome === 'interrupted') break;
-    if ('failure' in outcome) {
-      failures++;
-      progress.print(`The trial ${label} ${outcome.failure}.`);
-    }
-    run.trials.push({ ...planned, startedAt, ...(await saveTrial(planned, outcome, folder)) });
-    await folder?.write(run);
-  }
-  return failures;
+/** Describes the machine, the versions and the plan. The caller appends the trials as they finish. */
+export async function beginRun(
+  { command, paper, seconds, repeats, rate, points }: Sweep,
+  { measureCoreToCoreNs = measureCoreToCore }: SweepContext,
+): Promise<RunFile & { readonly trials: RunTrial[] }> {
+  const { version } = createRequire(import.meta.url)('tangolog/package.json');
+  return {
+    format: RUN_FORMAT,
+    command,
+    versions: { tangolog: version, node: process.versions.node, v8: process.versions.v8 },
+    ...(await commitOfSource()),
+    machine: readMachine(),
+    coreToCoreNs: Math.round((await measureCoreToCoreNs()) * 10) / 10,
+    ...(paper && { paper: paper.experiment.name }),
+    seconds,
+    repeats,
+    ...(rate && { rate }),
+    points,
+    trials: [],
+  };
 }
 
 async function saveTrial(

@@ -57,7 +57,10 @@ async function measure({ trial, workloads }: TrialRequest): Promise<TrialReply> 
   try {
     const name = trial.point.workload;
     const workload = (await loadWorkloads(workloads)).find((one) => one.name === name);
-    if (workload === undefined) throw new Error(`unknown workload: workload=${name}`);
+    if (workload === undefined)
+      throw new Error(
+        `there is no such workload: workload=${name}; bench --list shows the workloads`,
+      );
     const result = await workload.run(trial);
     const { user, system } = process.cpuUsage();
     return { result, cpuMs: (user + system) / 1000 + childrenCpuMs() };

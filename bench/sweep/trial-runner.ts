@@ -4,10 +4,12 @@
  *   this process ── request ──▶ trial-process ── starts ──▶ threads, servers
  *                ◀── reply ───  └──────────── one process group ───────────┘
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { Random } from '../../actors/simulation/random.ts';
 import { OtherLoad } from '../run/other-load.ts';
 import { ScratchFolders } from './scratch-folders.ts';
 import type { Trial, TrialResult } from './trial.ts';
@@ -142,4 +144,30 @@ function signalGroup(leader: number, signal: NodeJS.Signals | 0): boolean {
   } catch {
     return false;
   }
+}
+
+export interface PlannedTrial {
+  /** The index of the point. */
+  readonly point: number;
+  /** The number of the repeat, starting at 1. */
+  readonly repeat: number;
+}
+
+/**
+ * Returns all trials in the order in which they run, which `seed` determines. The speed of a machine drifts,
+ * so each repeat runs every point once, in its own random order. Slow drift then affects all points equally.
+ */
+export function orderTrials(points: number, repeats: number, seed: number): PlannedTrial[] {
+  const random = new Random(seed);
+  const order: PlannedTrial[] = [];
+  for (let repeat = 1; repeat <= repeats; repeat++) {
+    const round = Array.from({ length: points }, (_, point) => ({ point, repeat }));
+    // A Fisher-Yates shuffle, so that every order is equally likely.
+    for (let last = round.length - 1; last > 0; last--) {
+      const other = random.below(last + 1);
+      [round[last], round[other]] = [round[other], round[last]];
+    }
+    order.push(...round);
+  }
+  return order;
 }

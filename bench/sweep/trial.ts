@@ -53,3 +53,26 @@ export interface TrialResult {
   /** Sentences for the reader, for example that the target rate was not reached. */
   readonly notes: readonly string[];
 }
+
+/** Returns the names of the knobs that differ between the points, in their order. */
+export function varyingKnobs(points: readonly Point[]): string[] {
+  const names = new Set(points.flatMap(({ knobs }) => Object.keys(knobs)));
+  return [...names].filter((name) => new Set(points.map(({ knobs }) => knobs[name])).size > 1);
+}
+
+/** Returns a label that distinguishes a point within its sweep, such as `clients=1 window=16`. */
+export function labelOf({ workload, knobs }: Point, varying: readonly string[]): string {
+  const assignments = varying
+    .filter((name) => name in knobs)
+    .map((name) => `${name}=${knobs[name]}`);
+  return assignments.length === 0 ? workload : assignments.join(' ');
+}
+
+/** Returns a knob's value. `workload` counts as a knob, because a paper's experiment may mix workloads. */
+export function knobValue({ workload, knobs }: Point, name: string): KnobValue | undefined {
+  return name === 'workload' ? workload : knobs[name];
+}
+
+/** The default duration and number of trials per point, and their values with `--quick`. */
+export const DEFAULT_TRIALS = { seconds: 1, repeats: 5 } as const;
+export const QUICK_TRIALS = { seconds: 0.1, repeats: 1 } as const;

@@ -1,22 +1,24 @@
 /**
- * Modelled loads on the log itself: tokens and appends at full speed, and the latencies of single
- * operations.
+ * Modelled loads on the log itself: tokens and appends at full speed, the latencies of single operations,
+ * and the two applications of the CORFU paper.
  */
+
 import { unitActor } from '../../../actors/actor-ids.ts';
 import { MessageType } from '../../../actors/message.ts';
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import { call, type Procedure } from '../../../runtime/log/procedure.ts';
 import { decidePosition } from '../../../runtime/log/read.ts';
-import { closedLoop, SUCCEEDED } from './closed-loop.ts';
+import { closedLoop, countDown, pacedRate, SUCCEEDED } from './closed-loop.ts';
 import { type ModelClient, ModelLog, type ModelShape } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
+import { type Host, Link, Station } from './virtual-time.ts';
 
 /** The payload of appends. Its size does not matter: the model charges `entryBytes` for every entry. */
-export const PAYLOAD = new Uint8Array(8);
+const PAYLOAD = new Uint8Array(8);
 /** Operations in flight per client, enough to saturate the network links. */
 export const IN_FLIGHT = 16;
 /** The entries per storage unit that exist before the first read. */
-export const ENTRIES_PER_UNIT = 32;
+const ENTRIES_PER_UNIT = 32;
 
 /** Returns the tokens per second. */
 export function tokenRate(clients: number, parameters: ModelParameters): number {
@@ -66,12 +68,10 @@ export function sealLatency(units: number, parameters: ModelParameters): number 
   const [client] = log.clients;
   const { epoch } = client.log.map;
   return measureUs(log, (done) => {
-    let left = units;
+    const onSealed = countDown(units, done);
     for (let unit = 0; unit < units; unit++) {
       const seal = call({ to: unitActor(unit), type: MessageType.UNIT_SEAL, epoch });
-      client.run(seal, () => {
-        if (--left === 0) done();
-      });
+      client.run(seal, onSealed);
     }
   });
 }
@@ -87,20 +87,122 @@ export function scanLatency(
   populate(log, entries);
   return measureUs(log, (done) => {
     let next = entries;
-    let left = entries;
+    const onRead = countDown(entries, done);
     const read = (): void => {
-      if (next > 0) client.read(--next, onRead);
-    };
-    const onRead = (): void => {
-      if (--left === 0) done();
-      read();
+      if (next === 0) return;
+      client.read(--next, () => {
+        onRead();
+        read();
+      });
     };
     for (let i = 0; i < IN_FLIGHT; i++) read();
   });
 }
 
+/**
+ * Returns the multi-gets per second of CORFU-Store, the CORFU paper's key-value store. Its values are log
+ * entries, and a map service maps keys to their positions. A multi-get reads one entry per key, concurrently.
+ */
+export function multiGetRate(shape: ModelShape, keys: number, parameters: ModelParameters): number {
+  const log = new ModelLog(shape, parameters);
+  const entries = ENTRIES_PER_UNIT * shape.units;
+  populate(log, entries);
+  return closedLoop(log, log.clients, IN_FLIGHT, (client, done) => {
+    const onRead = countDown(keys, () => done(SUCCEEDED));
+    for (let key = 0; key < keys; key++) client.read(log.random.below(entries), onRead);
+  }).completed;
+}
+
+/**
+ * Returns the multi-puts per second. A multi-put appends one entry per key, then appends a commit, and then
+ * notifies the map service.
+ */
+export function multiPutRate(shape: ModelShape, keys: number, parameters: ModelParameters): number {
+  const log = new ModelLog(shape, parameters);
+  const { headerBytes, mapUs } = parameters;
+  const receiveMs = mapUs / 1000;
+  const mapService: Host = {
+    ...{ processor: new Station(), link: new Link() },
+    ...{ sendMs: 0, receiveMs, entryMs: 0 },
+  };
+  return closedLoop(log, log.clients, IN_FLIGHT, (client, done) => {
+    const { host } = client;
+    const onReply = (): void => done(SUCCEEDED);
+    const sendReply = (): void =>
+      log.network.transfer({ from: mapService, to: host, bytes: headerBytes }, onReply);
+    const notifyMap = (): void =>
+      log.network.transfer({ from: host, to: mapService, bytes: headerBytes }, sendReply);
+    const commit = countDown(keys, () => client.append(PAYLOAD, [], notifyMap));
+    for (let key = 0; key < keys; key++) client.append(PAYLOAD, [], commit);
+  }).completed;
+}
+
+/**
+ * A load of CORFU-SMR, the CORFU paper's state machine replication. Each replica of the state machine is a
+ * client of the log, which appends commands and executes the commands of all replicas.
+ */
+export interface CommandLoad {
+  readonly units: number;
+  readonly replicas: number;
+  /** The commands that each replica proposes per second. */
+  readonly proposedPerS: number;
+  /** The commands per entry. */
+  readonly perEntry: number;
+}
+
+/** Returns the commands that a replica executes per second, averaged over the replicas. */
+export function commandRate(load: CommandLoad, parameters: ModelParameters): number {
+  const { units, replicas: clients, proposedPerS, perEntry } = load;
+  const log = new ModelLog({ units, clients }, parameters);
+  const replicas = log.clients.map((client) => new Replica(client, perEntry));
+  for (const replica of replicas) {
+    replica.propose((1000 * perEntry) / proposedPerS);
+    replica.play();
+  }
+  const totalExecuted = (): number => replicas.reduce((sum, { executed }) => sum + executed, 0);
+  return pacedRate(log, totalExecuted) / clients;
+}
+
+class Replica {
+  executed = 0;
+  readonly #client: ModelClient;
+  readonly #perEntry: number;
+  /** The positions that this replica appended. It does not need to fetch them. */
+  readonly #own = new Set<Position>();
+  #next: Position = 0;
+
+  constructor(client: ModelClient, perEntry: number) {
+    this.#client = client;
+    this.#perEntry = perEntry;
+  }
+
+  /** Appends an entry of commands now, and again every `everyMs` milliseconds. */
+  propose(everyMs: number): void {
+    this.#client.append(PAYLOAD, [], (position) => this.#own.add(position));
+    this.#client.model.time.after(everyMs, () => this.propose(everyMs));
+  }
+
+  /** Repeatedly reads the tail, and fetches and executes the new entries. */
+  play(): void {
+    this.#client.run(tailOf(this.#client), (tail) => {
+      for (; this.#next < tail; this.#next++) {
+        if (this.#own.delete(this.#next)) this.#execute();
+        else this.#client.read(this.#next, () => this.#execute());
+      }
+      this.play();
+    });
+  }
+
+  #execute(): void {
+    const { operationUs } = this.#client.model.parameters;
+    this.#client.work(this.#perEntry * operationUs, () => {
+      this.executed += this.#perEntry;
+    });
+  }
+}
+
 /** Runs the model until `begin` calls `done`, and returns the elapsed virtual time in microseconds. */
-function measureUs({ time }: ModelLog, begin: (done: () => void) => void): number {
+export function measureUs({ time }: ModelLog, begin: (done: () => void) => void): number {
   const beganMs = time.now();
   let isDone = false;
   begin(() => {
@@ -111,7 +213,7 @@ function measureUs({ time }: ModelLog, begin: (done: () => void) => void): numbe
 }
 
 /** Appends `entries` entries concurrently and runs the model until they are complete. */
-export function populate(log: ModelLog, entries: number): void {
+function populate(log: ModelLog, entries: number): void {
   let appended = 0;
   for (let entry = 0; entry < entries; entry++) {
     log.clients[entry % log.clients.length].append(PAYLOAD, [], () => appended++);
@@ -127,7 +229,7 @@ export function* acquireToken({ log }: ModelClient): Procedure<Position> {
 }
 
 /** Asks the sequencer for the tail. */
-export function* tailOf({ log }: ModelClient): Procedure<Position> {
+function* tailOf({ log }: ModelClient): Procedure<Position> {
   const { sequencer: to, epoch } = log.map;
   const type = MessageType.SEQUENCER_TAILS;
   const { position } = yield* call({ to, type, epoch, extra: [] });

@@ -1,16 +1,28 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { commandRate } from './command-loads.ts';
-import { appendRate, latencyOf, sealLatency, tokenRate } from './log-loads.ts';
+import {
+  appendRate,
+  commandRate,
+  latencyOf,
+  multiGetRate,
+  multiPutRate,
+  sealLatency,
+  tokenRate,
+} from './log-loads.ts';
 import { ModelLog } from './model-log.ts';
 import { CORFU, TANGO } from './parameters.ts';
 import type { Commit } from './played-views.ts';
 import { rateOfOneView, readRateOfRegister } from './register-loads.ts';
-import { multiGetRate, multiPutRate } from './store-loads.ts';
 import { type Batch, TangoNode } from './tango-node.ts';
-import { commonMap, crossMapWrites, ownMaps, replicatedMap } from './transaction-loads.ts';
-import { lockingRates, transactionRates } from './transaction-rates.ts';
+import {
+  commonMap,
+  crossMapWrites,
+  lockingRates,
+  ownMaps,
+  replicatedMap,
+  transactionRates,
+} from './transaction-loads.ts';
 import { Station, VirtualTime } from './virtual-time.ts';
 
 const END_MS = 1000;

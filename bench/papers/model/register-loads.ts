@@ -3,7 +3,9 @@
  *
  * T2 and similar labels name the experiments in docs/internals/papers.md.
  */
+
 import { closedLoop, pacedRate, SUCCEEDED } from './closed-loop.ts';
+import { measureUs } from './log-loads.ts';
 import { ModelLog } from './model-log.ts';
 import type { ModelParameters } from './parameters.ts';
 import type { Commit } from './played-views.ts';
@@ -121,13 +123,7 @@ export function catchUpLatency(
   };
   next();
   time.run(Number.POSITIVE_INFINITY, () => written > entries);
-  const beganMs = time.now();
-  let isCurrent = false;
-  reader.read(() => {
-    isCurrent = true;
-  });
-  time.run(Number.POSITIVE_INFINITY, () => isCurrent);
-  return (time.now() - beganMs) * 1000;
+  return measureUs(log, (done) => reader.read(done));
 }
 
 /** Returns `count` writes of the register, for one entry. */

@@ -1,0 +1,201 @@
+/**
+ * The data that page.ts draws, and the functions that derive it from measured points.
+ *
+ *   Section ── the reader selects one ──▶ Chart ── side by side ──▶ Panel ──▶ Curve
+ */
+
+import type { Knob, MeasuredPoint, MeasuredPoints } from '../sweep/measured-run.ts';
+import type { KnobValue } from '../sweep/trial.ts';
+import { knobValue } from '../sweep/trial.ts';
+import {
+  capitalize,
+  describeKnobs,
+  describeMetric,
+  operationsIn,
+  showKnob,
+  wordsOf,
+} from './words.ts';
+
+export interface Section {
+  /** The fragment identifier in the page's URL, as in `report.html#load`. */
+  readonly id: string;
+  readonly title: string;
+  /** The label of the list of charts, such as `Latency` or `By`. */
+  readonly choice: string;
+  readonly charts: readonly Chart[];
+  /** The index of the chart that is shown initially. Defaults to 0. */
+  readonly first?: number;
+}
+
+export interface Chart {
+  readonly name: string;
+  readonly panels: readonly Panel[];
+  /** Results that cannot be read from the panels, as sentences. */
+  readonly findings?: readonly string[];
+  /** Explains how to read the panels. */
+  readonly caption: string;
+}
+
+export interface Panel {
+  readonly heading?: string;
+  /** Small print below the heading: the hardware, or the knob values of a facet. */
+  readonly note?: string;
+  readonly x: Axis;
+  readonly y: Axis;
+  readonly curves: readonly Curve[];
+  /** The names of the curves in the order of the palette, which `withSharedScales` sets. */
+  readonly colours?: readonly string[];
+  /** A reference line, which is not measured and may run off the panel. */
+  readonly guide?: readonly CurvePoint[];
+  /** Points in time that are marked with a vertical line. */
+  readonly events?: readonly { readonly x: number; readonly text: string }[];
+}
+
+export interface Axis {
+  /** The name of a knob or a metric, which determines the format of the values. */
+  readonly name: string;
+  readonly label: string;
+  /**
+   * By default, the scale is logarithmic if a linear scale would flatten the small values. On a `percentile`
+   * scale, the value 100 is the 99th percentile, which one in 100 operations exceeds.
+   */
+  readonly scale?: 'linear' | 'log' | 'percentile';
+  /** The values of a knob. Undefined for a metric. */
+  readonly ticks?: readonly KnobValue[];
+  /** The lowest and the highest value, which `withSharedScales` sets. */
+  readonly range?: readonly number[];
+}
+
+export interface Curve {
+  readonly name: string;
+  /** By default, a curve is a solid line with a dot at each point. These styles have no dots. */
+  readonly style?: 'solid' | 'dashed' | 'steps';
+  readonly points: readonly CurvePoint[];
+  /** The results of the individual repeats, which are drawn as faint dots. */
+  readonly repeats?: readonly CurvePoint[];
+}
+
+export interface CurvePoint {
+  readonly x: KnobValue;
+  readonly y: number;
+  /** The lowest and the highest y of the repeats. */
+  readonly min?: number;
+  readonly max?: number;
+  /** Text that is drawn next to the point, such as `256`, and its long form for the tooltip. */
+  readonly label?: string;
+  readonly title?: string;
+}
+
+/** The size of the palette. */
+export const COLOURS = 8;
+
+/**
+ * Plots a metric against a knob, or against another metric if `x` is a string. In that case, the curves
+ * follow the main knob, and each point is labelled with its value.
+ */
+export function metricPanels(run: MeasuredPoints, x: Knob | string, y: string): Panel[] {
+  const isByMetric = typeof x === 'string';
+  const along = isByMetric ? mainKnob(run) : x;
+  const xName = isByMetric ? x : x.name;
+  const curvePoint = ({ point, metrics }: MeasuredPoint): CurvePoint[] => {
+    const at = isByMetric ? metrics[xName]?.median : knobValue(point, xName);
+    if (at === undefined || !(y in metrics)) return [];
+    const { median, min, max } = metrics[y];
+    if (!isByMetric || along === undefined) return [{ x: at, y: median, min, max }];
+    const label = showKnob(along.name, knobValue(point, along.name));
+    return [{ x: at, y: median, min, max, label, title: describeKnobs(point, [along]) }];
+  };
+  const repeatsOf = ({ trials }: MeasuredPoint): CurvePoint[] =>
+    trials.map(({ figures }) => ({ x: figures[xName], y: figures[y] }));
+  const axes = { x: isByMetric ? metricAxis(x, run) : knobAxis(x), y: metricAxis(y, run) };
+  return facetPanels(run, along, axes, (name, points) => [
+    {
+      name,
+      points: points.flatMap(curvePoint),
+      repeats: isByMetric ? points.flatMap(repeatsOf) : [],
+    },
+  ]);
+}
+
+/**
+ * Groups the points that differ only in the knob `along`, and passes each group to `curvesOf`. The first of
+ * the other knobs are shown by colour, as far as the palette allows. Each combination of the remaining
+ * knobs gets its own panel, called a facet.
+ */
+export function facetPanels(
+  { points, varying }: MeasuredPoints,
+  along: Knob | undefined,
+  axes: Pick<Panel, 'x' | 'y'>,
+  curvesOf: (name: string, points: readonly MeasuredPoint[]) => Curve[],
+): Panel[] {
+  const others = varying.filter((knob) => knob !== along);
+  let colours = 1;
+  const coloured = others.filter(
+    ({ values }, i) => (colours *= values.length) <= COLOURS || i === 0,
+  );
+  const faceted = others.slice(coloured.length);
+  const panels = groupByKnobs(points, faceted).map((facet) => {
+    const curves = groupByKnobs(facet, coloured).flatMap((group) => {
+      const sorted = along === undefined ? group : groupByKnobs(group, [along]).flat();
+      return curvesOf(describeKnobs(group[0].point, coloured), sorted);
+    });
+    const note = capitalize(describeKnobs(facet[0].point, faceted));
+    return { ...axes, note, curves: curves.filter((curve) => curve.points.length > 0) };
+  });
+  return withSharedScales(panels.filter(({ curves }) => curves.length > 0));
+}
+
+/** Returns one group for each combination of the knobs' values that occurs, in the order of the values. */
+function groupByKnobs(
+  points: readonly MeasuredPoint[],
+  [knob, ...rest]: readonly Knob[],
+): (readonly MeasuredPoint[])[] {
+  if (points.length === 0) return [];
+  if (knob === undefined) return [points];
+  // A workload may lack the knob.
+  return [...knob.values, undefined].flatMap((value) => {
+    const group = points.filter(({ point }) => knobValue(point, knob.name) === value);
+    return groupByKnobs(group, rest);
+  });
+}
+
+/** Gives the panels the same ranges on both axes, and the same colour for curves of the same name. */
+export function withSharedScales(panels: readonly Panel[]): Panel[] {
+  const curves = panels.flatMap((panel) => panel.curves);
+  const colours = [...new Set(curves.map(({ name }) => name))];
+  const points = curves.flatMap((curve) => [...curve.points, ...(curve.repeats ?? [])]);
+  const xs = rangeOf(points.map(({ x }) => Number(x)));
+  const ys = rangeOf(points.flatMap(({ y, min = y, max = y }) => [min, max]));
+  return panels.map((panel) => {
+    return { ...panel, colours, x: { ...panel.x, range: xs }, y: { ...panel.y, range: ys } };
+  });
+}
+
+function rangeOf(values: readonly number[]): number[] {
+  const sorted = values.filter(Number.isFinite).sort((a, b) => a - b);
+  return [sorted[0], sorted[sorted.length - 1]];
+}
+
+/**
+ * Chooses the numeric knob that curves follow. Prefers knobs that change the number of operations in flight,
+ * and among them the knob with the most values. Returns undefined if no numeric knob varies.
+ */
+export function mainKnob({ varying }: MeasuredPoints): Knob | undefined {
+  const numeric = varying.filter(({ isNumeric }) => isNumeric);
+  const load = ['window', 'clients'].flatMap((name) =>
+    numeric.filter((knob) => knob.name === name),
+  );
+  return (load.length > 0 ? load : numeric).sort((a, b) => b.values.length - a.values.length)[0];
+}
+
+function knobAxis({ name, values }: Knob): Axis {
+  return { name, label: capitalize(wordsOf(name)), ticks: values };
+}
+
+/** If `run` is given, its rate is labelled with the name of its operations, such as `Appends`. */
+export function metricAxis(name: string, run?: MeasuredPoints): Axis {
+  const operations =
+    run && name === 'rate_per_s' && operationsIn(run.points.map(({ point }) => point));
+  const label = operations || describeMetric(name);
+  return { name, label: capitalize(label) };
+}

@@ -1,0 +1,212 @@
+/** The header of a report: the main result, warnings, what was measured, and on which machine. */
+
+import { count, humanise, percent } from '../../common/text/numbers.ts';
+import { REPEATS_MIN } from '../compare/ratio.ts';
+import { spreadOf } from '../harness/measure.ts';
+import { SHARE_MIN } from '../run/other-load.ts';
+import { isCoreToCore } from '../sweep/core-to-core.ts';
+import {
+  fastestPoint,
+  hasMetrics,
+  latenciesOf,
+  type MeasuredPoint,
+  type MeasuredRun,
+  mergeNotes,
+} from '../sweep/measured-run.ts';
+import { knobValue } from '../sweep/trial.ts';
+import type { PaperResults } from './paper-section.ts';
+import { describePauses, outagesOf } from './timeline-section.ts';
+import {
+  capitalize,
+  describeKnob,
+  describeMetric,
+  latencySubject,
+  listWords,
+  operationsOf,
+  showKnob,
+  showMetric,
+  wordsOf,
+} from './words.ts';
+
+/** The maximum number of trial notes that the header lists. */
+const NOTES_MAX = 8;
+/** A point has reached the target rate if its rate is at least this fraction of the target. */
+const REACHED_FRACTION = 0.99;
+
+/** A labelled value, such as the machine or the date, and its explanation in small print. */
+type Fact = readonly [name: string, value: string, meaning?: string | undefined];
+
+/** Returns a title such as `Appends by clients, window and link`, or the title of the paper's experiment. */
+export function titleOf({ file, varying }: MeasuredRun, paper?: PaperResults): string {
+  if (paper !== undefined) return `${paper.experiment.name}: ${paper.experiment.title}`;
+  const [{ workload }] = file.points;
+  const by = varying.length > 0 ? ` by ${listWords(varying.map(({ name }) => wordsOf(name)))}` : '';
+  return capitalize(`${workload === 'failover' ? workload : operationsOf(workload)}${by}`);
+}
+
+/** Describes the outage if a thread failed, and otherwise the rate. Returns undefined if there is neither. */
+export function headlineOf(run: MeasuredRun): string | undefined {
+  const outage = describeOutage(run);
+  const best = fastestPoint(run);
+  if (outage !== undefined || best === undefined) return outage;
+  const { rate } = run.file;
+  const highest = best.metrics.rate_per_s.median;
+  const showRate = (perS: number) => `${humanise(perS)} ${operationsOf(best.point.workload)}/s`;
+  const latencies = latenciesOf(run);
+  if (rate === undefined)
+    return `Highest rate: ${showRate(highest)}${describePoint(run, best, latencies[0])}.`;
+  // Of the points that reached the target, name the point with the lowest tail latency.
+  const tail = latencies.find((name) => name.includes('_p99_')) ?? latencies[0];
+  const tailOf = ({ metrics }: MeasuredPoint) => metrics[tail]?.median ?? Number.POSITIVE_INFINITY;
+  const [lowest] = run.points
+    .filter((point) => reaches(point, rate))
+    .sort((a, b) => tailOf(a) - tailOf(b));
+  const target = `The target of ${showRate(rate)}`;
+  if (lowest !== undefined) return `${target} was reached${describePoint(run, lowest, tail)}.`;
+  return `${target} was not reached. The highest rate was ${humanise(highest, '/s')}.`;
+}
+
+function reaches({ metrics }: MeasuredPoint, rate: number): boolean {
+  return metrics.rate_per_s?.median >= rate * REACHED_FRACTION;
+}
+
+/** Describes how long no operation completed after a failure. Returns undefined if nothing failed. */
+function describeOutage({ points }: MeasuredRun): string | undefined {
+  const events = new Set<string>();
+  const pausesMs = points.flatMap(({ trials, metrics }) => {
+    const firsts = trials.flatMap(({ timeline = [] }) => outagesOf(timeline)[0] ?? []);
+    for (const { event } of firsts) events.add(event);
+    return firsts.length === 0
+      ? []
+      : (metrics.gap_median_ms ?? spreadOf(firsts.map(({ ms }) => ms))).median;
+  });
+  if (events.size === 0) return undefined;
+  const event = events.size === 1 ? capitalize([...events][0]) : 'After a failure';
+  return `${event}: ${describePauses(pausesMs, operationsOf(points[0].point.workload))}.`;
+}
+
+/** For example ` with 2 clients and a window of 256; the median latency is 120 µs`. */
+function describePoint(
+  { varying }: MeasuredRun,
+  { point, metrics }: MeasuredPoint,
+  latency: string,
+): string {
+  const values = varying
+    .filter(({ name }) => name in point.knobs)
+    .map(({ name }) => describeKnob(name, knobValue(point, name)));
+  const knobs = values.length === 0 ? '' : ` with ${listWords(values)}`;
+  if (!(latency in metrics)) return knobs;
+  const timed = latencySubject([point]);
+  const subject = timed === operationsOf(point.workload) ? '' : ` of ${timed}`;
+  const value = showMetric(metrics[latency].median, latency);
+  return `${knobs}; the ${describeMetric(latency)}${subject} is ${value}`;
+}
+
+/** Describes which knobs varied, which were fixed, and how often each point was measured. */
+export function describeRun({ file, varying }: MeasuredRun, paper?: PaperResults): string {
+  const { points, repeats, seconds, rate } = file;
+  if (points.length === 0) {
+    const names = listWords(paper?.experiments.map(({ name }) => name) ?? []);
+    return names === '' ? 'This report has no measurements.' : `Experiments that ran: ${names}.`;
+  }
+  const trials = `${count(repeats, 'trial')} of ${seconds} s${points.length > 1 ? ' each' : ''}`;
+  const load = rate === undefined ? 'at full speed' : `at a target rate of ${humanise(rate, '/s')}`;
+  const varied = varying.map(
+    ({ name, values }) => `${wordsOf(name)} ${listWords(values.map((one) => showKnob(name, one)))}`,
+  );
+  const fixed = Object.entries(points[0].knobs)
+    .filter(([name]) => !varying.some((knob) => knob.name === name))
+    .map(([name, value]) => `${wordsOf(name)} ${showKnob(name, value)}`);
+  return [
+    `${count(points.length, 'point')} with ${trials}, ${load}.`,
+    varied.length > 0 ? `Varied: ${varied.join('; ')}.` : '',
+    fixed.length > 0 ? `Fixed: ${fixed.join(', ')}.` : '',
+  ].join(' ');
+}
+
+export function factsOf({ file }: MeasuredRun, paper?: PaperResults): Fact[] {
+  const { machine, versions, commit, coreToCoreNs, points, trials } = file;
+  const software = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
+  const facts: Fact[] = [
+    [
+      'Machine',
+      `${machine.processor}, ${machine.cores} cores, ${machine.memoryGib} GiB`,
+      machine.system,
+    ],
+    ['Versions', software.join(', '), commit && `commit ${commit.slice(0, 12)}`],
+    ['Date', machine.date.replace('T', ' ').replace('Z', ' UTC')],
+  ];
+  // Noise does not affect modelled results.
+  if (points.length === 0 && !paper?.experiments.length) return facts;
+  const delay =
+    'the time for a write to reach another core, which delays all communication between threads';
+  facts.push(
+    isCoreToCore(coreToCoreNs)
+      ? ['Core-to-core latency', humanise(coreToCoreNs, 'ns'), delay]
+      : ['Core-to-core latency', 'unknown', 'the machine was too busy to measure it'],
+  );
+  if (trials.length === 0) return facts;
+  const { median, max } = spreadOf(trials.map(({ otherLoad }) => otherLoad));
+  const meaning = `of the CPU went to other processes (median); at most ${percent(max)} in a trial`;
+  return [...facts, ['Other load', percent(median), meaning]];
+}
+
+/** Returns the warnings as sentences, the most serious first. */
+export function warningsOf({ file, points }: MeasuredRun, paper?: PaperResults): string[] {
+  const { rate, repeats, trials } = file;
+  const warnings: string[] = [];
+  const ran = paper?.experiments ?? [];
+  const notRun = paper?.experiment.experiments?.filter(
+    (name) => !ran.some((one) => one.name === name),
+  );
+  if (notRun?.length) warnings.push(`Incomplete: the results of ${listWords(notRun)} are missing.`);
+  if (ran.some(({ quick }) => quick)) {
+    warnings.push('The experiments ran with --quick, so their results are not meaningful.');
+  }
+  const planned = file.points.length * repeats;
+  if (trials.length < planned) {
+    const empty = file.points.length - points.length;
+    const without = empty === 0 ? '' : `; ${empty} of ${file.points.length} points have no results`;
+    warnings.push(
+      `Incomplete: ${planned - trials.length} of ${planned} trials are missing${without}.`,
+    );
+  }
+  const done = trials.filter(hasMetrics);
+  const failed = trials.length - done.length;
+  if (failed > 0) warnings.push(`${failed} of ${planned} trials failed and are omitted.`);
+  if (rate !== undefined) warnings.push(...missedRate(points, rate));
+  const crowded = done.filter(({ figures }) => figures.is_oversubscribed).length;
+  if (crowded > 0)
+    warnings.push(`Busy threads outnumbered the cores in ${crowded} of ${done.length} trials.`);
+  const loads = done.map(({ otherLoad }) => otherLoad).filter((load) => load > SHARE_MIN);
+  if (loads.length > 0) {
+    const where = `${loads.length} of ${count(done.length, 'trial')}, up to ${percent(spreadOf(loads).max)}`;
+    warnings.push(`Other processes used over ${percent(SHARE_MIN)} of the CPU in ${where}.`);
+  }
+  if (repeats < REPEATS_MIN && done.length > 0) {
+    warnings.push(
+      `Each point was measured ${repeats === 1 ? 'once' : 'twice'}, so differences may be noise.`,
+    );
+  }
+  return warnings;
+}
+
+function missedRate(points: readonly MeasuredPoint[], rate: number): string[] {
+  const missed = points
+    .filter((point) => !reaches(point, rate))
+    .flatMap(({ metrics }) => metrics.rate_per_s?.median ?? []);
+  if (missed.length === 0) return [];
+  const where = points.length === 1 ? '' : ` at ${missed.length} of ${points.length} points`;
+  return [
+    `The target rate of ${humanise(rate, '/s')} was not reached${where}; ` +
+      `the lowest rate was ${humanise(Math.min(...missed), '/s')}. ` +
+      'Operations then queue up for as long as the trial runs, so their latency is not meaningful.',
+  ];
+}
+
+/** Returns the notes that the trials reported. */
+export function notesOf({ file }: MeasuredRun): string[] {
+  const notes = mergeNotes(file.trials);
+  if (notes.length <= NOTES_MAX) return notes;
+  return [...notes.slice(0, NOTES_MAX), `${notes.length - NOTES_MAX} more notes are in run.json.`];
+}

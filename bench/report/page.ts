@@ -1,0 +1,193 @@
+/**
+ * The browser code of a report, which draws the charts with Observable Plot. tools/build/report-page.ts
+ * replaces the compiled module with a bundle that contains Plot, and write-report.ts embeds that bundle.
+ */
+import * as Plot from '@observablehq/plot';
+import {
+  type Axis,
+  COLOURS,
+  type Curve,
+  type CurvePoint,
+  type Panel,
+  type Section,
+} from './chart.ts';
+import { showKnob, showMetric } from './words.ts';
+
+/** The DOM's own types are not used, because they would declare globals such as `name` in every module. */
+interface Element {
+  readonly dataset: Readonly<Record<string, string>>;
+  readonly children: ArrayLike<Element>;
+  readonly clientWidth: number;
+  readonly selectedIndex: number;
+  hidden: boolean;
+  ariaSort: string | null;
+  querySelectorAll(selector: string): Iterable<Element>;
+  replaceChildren(...children: unknown[]): void;
+  addEventListener(type: string, listener: () => void): void;
+}
+declare const document: Element;
+declare const window: Element;
+
+/** A scale is logarithmic if its highest value is at least this multiple of its lowest value. */
+const LOG_RATIO_MIN = 16;
+/** The horizontal space for the label of a tick, in pixels. */
+const TICK_WIDTH = 110;
+/** The powers of ten at which a logarithmic scale may have ticks. */
+const POWERS = Array.from({ length: 19 }, (_, index) => Number(`1e${index - 6}`));
+
+export function start(sections: readonly Section[]): void {
+  for (const { id, charts } of sections) {
+    const [list] = document.querySelectorAll(`#${id} select`);
+    const show = () => {
+      const selected = list?.selectedIndex ?? 0;
+      const figures = [...document.querySelectorAll(`#${id} .chart`)];
+      for (const [index, figure] of figures.entries()) figure.hidden = index !== selected;
+      for (const [index, target] of [...figures[selected].querySelectorAll('.plot')].entries()) {
+        target.replaceChildren(draw(charts[selected].panels[index], target.clientWidth));
+      }
+    };
+    show();
+    list?.addEventListener('change', show);
+    window.addEventListener('resize', show);
+  }
+  makeTableSortable();
+}
+
+function draw(panel: Panel, width: number): unknown {
+  const { x, y, curves, colours = [], guide = [], events = [] } = panel;
+  const names = [...new Set(curves.map(({ name }) => name))];
+  const rows = curves.flatMap(({ name, points }) => points.map((point) => ({ ...point, name })));
+  const palette = names.map((name) => `var(--curve-${colours.indexOf(name) % COLOURS})`);
+  const firstEvents = events.filter(
+    (event) => event === events.find(({ text }) => text === event.text),
+  );
+  const [xScale, yScale] = [scaleOf(x, Math.round(width / TICK_WIDTH)), scaleOf(y, 6)];
+  return Plot.plot({
+    ...{ width, height: width < 400 ? 280 : 360 },
+    ...{ marginTop: 28, marginLeft: 68, marginBottom: 24, marginRight: 28, grid: true },
+    x: { ...xScale, inset: x.name === 'time_ms' ? 0 : 12 },
+    y: { ...yScale, insetTop: 10 + 16 * firstEvents.length },
+    color: {
+      domain: names,
+      legend: names.some((name) => name !== ''),
+      ...(names.length > COLOURS ? { scheme: 'turbo', range: [0.1, 0.9] } : { range: palette }),
+    },
+    marks: [
+      Plot.axisX(axisOf(x, xScale)),
+      Plot.axisY({ ...axisOf(y, yScale), label: y.label, labelArrow: 'none' }),
+      Plot.line(guide, { x: 'x', y: 'y', strokeDasharray: '1 4', strokeWidth: 1.25, clip: true }),
+      Plot.ruleX(events, { x: 'x', stroke: 'var(--alert)' }),
+      ...curves.map((curve) => curveMarks(curve, x)),
+      Plot.text(rows, {
+        x: 'x',
+        y: 'y',
+        text: 'label',
+        fill: 'name',
+        textAnchor: 'start',
+        dx: 6,
+        dy: 9,
+      }),
+      ...firstEvents.map((event, line) =>
+        Plot.text([event], {
+          ...{ x: 'x', text: 'text', fill: 'var(--alert)', stroke: 'var(--paper)' },
+          ...{ frameAnchor: 'top', textAnchor: 'start', dx: 5, dy: 16 * line },
+        }),
+      ),
+      Plot.tip(rows, Plot.pointer({ x: 'x', y: 'y', title: (row) => tooltipOf(panel, row) })),
+    ],
+  });
+}
+
+function curveMarks({ name, style, points, repeats = [] }: Curve, x: Axis): Plot.Markish {
+  const [position, colour] = [{ x: 'x', y: 'y' }, () => name];
+  return [
+    Plot.dot(repeats, { ...position, fill: colour, r: 2, opacity: 0.3 }),
+    Plot.ruleX(points, { x: 'x', y1: 'min', y2: 'max', stroke: colour, filter: 'max' }),
+    Plot.line(points, {
+      ...{ ...position, stroke: colour, strokeWidth: 2 },
+      curve: style === 'steps' ? 'step-before' : 'linear',
+      strokeDasharray: style === 'dashed' ? '6 5' : 'none',
+      // Words have no order, so the line only shows which points belong together.
+      opacity: hasWords(x) ? 0.3 : 1,
+    }),
+    style === undefined ? Plot.dot(points, { ...position, fill: colour }) : null,
+  ];
+}
+
+function hasWords({ ticks = [] }: Axis): boolean {
+  return ticks.some((tick) => typeof tick === 'string');
+}
+
+/** Returns the options of a scale that has about `count` ticks. */
+function scaleOf(axis: Axis, count: number): Plot.ScaleOptions {
+  const { ticks, range: [min, max] = [] } = axis;
+  if (hasWords(axis)) return { type: 'point', domain: ticks ?? [] };
+  const { scale = min > 0 && max / min >= LOG_RATIO_MIN ? 'log' : 'linear' } = axis;
+  // A knob with few values gets a tick for each value.
+  const own = ticks !== undefined && ticks.length <= count + 2 ? ticks : undefined;
+  if (scale === 'linear')
+    return { type: scale, domain: [Math.min(min, 0), max || 1], ticks: own ?? count };
+  const [low, high] = scale === 'log' ? [min / 1.2, max * 1.2] : [1, Math.max(max, 10)];
+  const digitSets =
+    scale === 'log'
+      ? [
+          [1, 2, 5],
+          [1, 3],
+        ]
+      : [];
+  const candidates = [...digitSets, [1]].map((digits) =>
+    POWERS.flatMap((power) => digits.map((digit) => digit * power)).filter(
+      (tick) => tick >= low && tick <= high,
+    ),
+  );
+  const round =
+    candidates.find(({ length }) => length <= count + 2) ?? candidates[candidates.length - 1];
+  const stride = Math.ceil(round.length / (count + 2));
+  return {
+    type: 'log',
+    domain: [low, high],
+    ticks: own ?? round.filter((_, i) => i % stride === 0),
+  };
+}
+
+function axisOf(axis: Axis, { ticks }: Plot.ScaleOptions): Plot.AxisXOptions & Plot.AxisYOptions {
+  // Drop trailing zeros, because a tick implies no precision: 1.50 M becomes 1.5 M.
+  const text = (value: CurvePoint['x']) =>
+    value === 0 ? '0' : show(axis, value).replace(/(\.\d*[1-9])0+ |\.0+ /, '$1 ');
+  return { ...(ticks && { ticks }), text, label: null, tickSize: 0, tickPadding: 8 };
+}
+
+function show({ name, scale, ticks }: Axis, value: CurvePoint['x']): string {
+  if (ticks !== undefined || typeof value === 'string') return showKnob(name, value);
+  if (scale !== 'percentile') return showMetric(value, name);
+  return `${Number((100 - 100 / value).toFixed(Math.floor(Math.log10(value))))} %`;
+}
+
+function tooltipOf({ x, y }: Panel, row: CurvePoint & { readonly name: string }): string {
+  const { name, title, min = row.y, max = row.y } = row;
+  const spread = min === max ? '' : ` (${show(y, min)} to ${show(y, max)})`;
+  const values = [`${x.label}: ${show(x, row.x)}`, `${y.label}: ${show(y, row.y)}${spread}`];
+  return [name, title, ...values].filter(Boolean).join('\n');
+}
+
+/** A click on the head of a column sorts the table of points by that column. */
+function makeTableSortable(): void {
+  const [body] = document.querySelectorAll('#points tbody');
+  const heads = [...document.querySelectorAll('#points thead th')];
+  for (const [column, head] of heads.entries()) {
+    head.addEventListener('click', () => {
+      const sign = head.ariaSort === 'ascending' ? -1 : 1;
+      for (const other of heads) other.ariaSort = null;
+      head.ariaSort = sign > 0 ? 'ascending' : 'descending';
+      const keyOf = (row: Element) => row.children[column].dataset.value;
+      const rows = Array.from(body.children);
+      body.replaceChildren(...rows.sort((a, b) => sign * compareCells(keyOf(a), keyOf(b))));
+    });
+  }
+}
+
+/** Compares numbers by value and words alphabetically. Empty cells sort last in ascending order. */
+function compareCells(a: string, b: string): number {
+  if (a === '' || b === '') return Number(a === '') - Number(b === '');
+  return Number(a) - Number(b) || a.localeCompare(b);
+}

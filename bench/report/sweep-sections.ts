@@ -1,0 +1,176 @@
+/** The charts that every sweep has: latency by throughput, the effect of each knob, and percentiles. */
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { unlessMissing } from '../../runtime/store/disk-folder.ts';
+import { spreadOf } from '../harness/measure.ts';
+import {
+  fastestPoint,
+  type Knob,
+  latenciesOf,
+  type MeasuredPoint,
+  type MeasuredRun,
+  metricNames,
+} from '../sweep/measured-run.ts';
+import { knobValue } from '../sweep/trial.ts';
+import {
+  type Curve,
+  type CurvePoint,
+  facetPanels,
+  mainKnob,
+  metricPanels,
+  type Panel,
+  type Section,
+} from './chart.ts';
+import { capitalize, describeMetric, latencySubject, showKnob, wordsOf } from './words.ts';
+
+const RATE = 'rate_per_s';
+/** The main metric of a workload that kills threads: the time without operations after a kill. */
+const GAP = 'gap_median_ms';
+/** A percentile is unreliable if fewer values than this lie above it. */
+const VALUES_ABOVE_MIN = 10;
+/** The vertices of a percentile curve for each additional nine (90 %, 99 %, 99.9 % …). */
+const STEPS_PER_NINE = 6;
+
+/** Plots latency against throughput. Has no charts if the run had a target rate or only one point. */
+export function loadSection(run: MeasuredRun): Section {
+  const { rate, repeats } = run.file;
+  const along = mainKnob(run);
+  const labels = along ? `, labelled with the ${wordsOf(along.name)}` : '';
+  const points =
+    repeats === 1 ? `single trials${labels}` : `medians${labels}; faint dots are single repeats`;
+  const latencies = rate === undefined && run.points.length > 1 ? latenciesOf(run) : [];
+  const charts = latencies.map((latency) => ({
+    name: describeMetric(latency).replace(' latency', ''),
+    panels: metricPanels(run, RATE, latency),
+    caption: `The lower right corner is best. Points are ${points}.`,
+  }));
+  return { id: 'load', title: 'Throughput and latency', choice: 'Latency', charts };
+}
+
+/** Plots the main metric against each knob, for example the rate by clients, by window and by link. */
+export function knobSection(run: MeasuredRun): Section {
+  const metric = mainMetric(run);
+  const points =
+    run.file.repeats === 1
+      ? 'Each point was measured once.'
+      : 'Points are medians, and bars span the minimum and maximum of the repeats.';
+  const rank = ({ name, isNumeric }: Knob) => (name === 'clients' ? 0 : isNumeric ? 1 : 2);
+  const knobs = run.varying.toSorted((a, b) => rank(a) - rank(b));
+  const charts = knobs.map((knob) => {
+    const [name, panels] = [wordsOf(knob.name), metricPanels(run, knob, metric)];
+    if (metric !== RATE || name !== 'clients') return { name, panels, caption: points };
+    const caption = `${points} The dotted line scales the best starting rate by the number of clients.`;
+    return { name, panels: panels.map(withLinearGrowth), caption };
+  });
+  return { id: 'knobs', title: 'Effect of each knob', choice: 'By', charts };
+}
+
+/**
+ * Chooses the metric to plot: the tail latency if the run had a target rate, otherwise the gap after a
+ * failure if it was measured, and otherwise the rate. Without any of these, chooses the first metric.
+ */
+function mainMetric(run: MeasuredRun): string {
+  const names = metricNames(run);
+  const tails =
+    run.file.rate === undefined ? [] : ['latency_p99_us', ...latenciesOf(run).reverse()];
+  return [...tails, GAP, RATE].find((name) => names.includes(name)) ?? names[0] ?? RATE;
+}
+
+/** Adds a line on which the rate is proportional to the clients, from the best rate of the fewest clients. */
+function withLinearGrowth(panel: Panel): Panel {
+  const starts = panel.curves.map(({ points }) => points[0]);
+  const [start] = starts.sort((a, b) => Number(a.x) - Number(b.x) || b.y - a.y);
+  const guide = (panel.x.ticks ?? []).map((x) => ({
+    x,
+    y: (start.y * Number(x)) / Number(start.x),
+  }));
+  return { ...panel, guide };
+}
+
+/**
+ * Plots latency by percentile, from the histograms in `folder`. A run with a target rate also gets curves
+ * for the service time, which excludes the time by which an operation started late.
+ */
+export function percentileSection(run: MeasuredRun, folder: string): Section {
+  const { rate, repeats, points: planned } = run.file;
+  const caption = [
+    repeats > 1 ? 'Curves are medians of the repeats.' : '',
+    `A curve ends at the last percentile that has at least ten ${latencySubject(planned)} above it.`,
+    rate
+      ? 'Latency (solid) is measured from the scheduled start, service time (dashed) from the actual start.'
+      : '',
+  ].join(' ');
+  const axes = {
+    x: { name: 'percentile', label: 'Percentile', scale: 'percentile' },
+    y: { name: 'latency_us', label: rate ? 'Time' : 'Latency', scale: 'log' },
+  } as const;
+  const curvesOf = (name: string, [point]: readonly MeasuredPoint[]): Curve[] => [
+    { name, style: 'solid', points: percentilesOf(folder, point, 'latency') },
+    {
+      name,
+      style: 'dashed',
+      points: rate ? percentilesOf(folder, point, 'service', 'service time') : [],
+    },
+  ];
+  // If only one knob varies, its curves fit into a single chart.
+  const along = run.varying.length > 1 ? mainKnob(run) : undefined;
+  const nameOf = ({ point }: MeasuredPoint) =>
+    along ? showKnob(along.name, knobValue(point, along.name)) : '';
+  const charts = [...new Set(run.points.map(nameOf))].flatMap((name) => {
+    const points = run.points.filter((point) => nameOf(point) === name);
+    const panels = facetPanels({ ...run, points }, along, axes, curvesOf);
+    return panels.length > 0 ? [{ name, panels, caption }] : [];
+  });
+  const best = fastestPoint(run);
+  const first = Math.max(
+    charts.findIndex(({ name }) => best && name === nameOf(best)),
+    0,
+  );
+  const choice = capitalize(wordsOf(along?.name ?? ''));
+  return { id: 'percentiles', title: 'Latency by percentile', choice, first, charts };
+}
+
+/**
+ * Returns the medians of a point's histograms. The curve ends as soon as one repeat has too few values,
+ * because it would jump where the number of repeats changes.
+ */
+function percentilesOf(
+  folder: string,
+  { trials }: MeasuredPoint,
+  histogram: string,
+  title?: string,
+): CurvePoint[] {
+  const tables = trials
+    .flatMap(({ histogramFiles }) => histogramFiles[histogram] ?? [])
+    .map((path) => readPercentiles(join(folder, path)))
+    .filter((rows) => rows.length > 0);
+  if (tables.length === 0) return [];
+  const count = Math.min(...tables.map((rows) => rows[rows.length - 1].count));
+  const steps = Math.floor(Math.log10(count / VALUES_ABOVE_MIN) * STEPS_PER_NINE + 1e-9);
+  return Array.from({ length: steps + 1 }, (_, step) => {
+    const x = Number((10 ** (step / STEPS_PER_NINE)).toPrecision(4));
+    const { median } = spreadOf(tables.map((rows) => valueAt(rows, 1 - 1 / x)));
+    return { x, y: Number(median.toPrecision(4)), ...(title && { title }) };
+  }).filter(({ y }) => y > 0);
+}
+
+/** Returns the rows of an HdrHistogram's percentile output. Returns no rows if the file is missing. */
+function readPercentiles(path: string) {
+  const text = unlessMissing(() => readFileSync(path, 'utf8')) ?? '';
+  return Array.from(text.matchAll(/^ *([\d.]+) +([\d.]+) +(\d+)/gm), (row) => {
+    const [, value, quantile, count] = row.map(Number);
+    return { value, quantile, count };
+  });
+}
+
+/** Returns the value at a quantile from 0 to 1, interpolated linearly between rows. */
+function valueAt(rows: ReturnType<typeof readPercentiles>, quantile: number): number {
+  const next = rows.findIndex((row) => row.quantile >= quantile);
+  if (next < 1) return rows[0].value;
+  const [low, high] = [rows[next - 1], rows[next]];
+  return (
+    low.value +
+    ((high.value - low.value) * (quantile - low.quantile)) / (high.quantile - low.quantile)
+  );
+}
