@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readRun } from '../bench/compare/read-run.ts';
+import { readRun } from '../bench/compare/compare-command.ts';
 import { loadWorkloads } from '../bench/sweep/load-workloads.ts';
 import { evidenceOf } from '../bench/workloads/evidence.ts';
 import { runTiny } from '../bench/workloads/testing/tiny-trial.ts';

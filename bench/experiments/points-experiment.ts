@@ -13,11 +13,10 @@ import { sumOfWork, type Work } from '../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report, Result } from '../harness/experiment.ts';
 import { isSelected } from '../harness/experiment.ts';
 import { latencyFromPercentiles, spreadOf } from '../harness/measure.ts';
-import { labelOf } from '../sweep/points.ts';
+import { mergeNotes } from '../sweep/measured-run.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
-import { mergeNotes } from '../sweep/trial-notes.ts';
-import { orderTrials } from '../sweep/trial-order.ts';
-import { runTrial } from '../sweep/trial-runner.ts';
+import { labelOf } from '../sweep/trial.ts';
+import { orderTrials, runTrial } from '../sweep/trial-runner.ts';
 import { type Knobs, pointOf } from '../workloads/workload.ts';
 import { workloadNamed } from '../workloads/workloads.ts';
 

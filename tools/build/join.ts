@@ -3,6 +3,7 @@
  * The bundles overwrite the entry points in dist/, and their shared code goes into dist/joined/. The other
  * compiled modules stay as they are. `--sourcemap` also writes source maps.
  */
+import './report-page.ts';
 import { readFile, writeFile } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { build, type Plugin } from 'esbuild';
