@@ -5,18 +5,23 @@ import { join } from 'node:path';
 /** `fixtures` holds deliberately broken test files. They still run if that folder is named explicitly. */
 const SKIPPED_FOLDERS: ReadonlySet<string> = new Set(['node_modules', 'fixtures']);
 
-/** Files that are slow at any test size, because they start processes, threads or servers. */
+/**
+ * The files that `npm test` skips, because they start many processes, threads or servers at any test size.
+ * `.ci/run` runs them on Node 24.
+ */
 const SLOW = [
-  /\/tools\/docs\/api\/api\.test\./,
-  /\/tools\/package\/[\w-]+\.test\./,
-  /\/bench\/(?:experiments|papers|papers\/model|stores)\/[\w-]+\.test\./,
-  /\/bench\/workloads\/(?:failover|log-workloads|objects|startup|views)\.test\./,
-  /\/(?:disk\/window|cluster\/limits|store-tools\/limits)\.test\./,
-  /\/(?:history-bytes|full-disk|released-store|store-commands|cluster\/formats)\.test\./,
-  /\/(?:import-store|refused-open|jobs-shutdown|jobs-faults|disk\/closing|store-tools\/formats)\.test\./,
-  /\/(?:shared-tables|store-tools\/tables|low-threshold\/model|versions)\.test\./,
-  /\/(?:sweep|open-report|round-trip|leaks)\.test\./,
-  /\/(?:etcd-faults|etcd-refusals|etcd-restored|move-faults)\.test\./,
+  /\/(?:examples|cli\/store-tools|tools\/(?:docs\/api|package|released|systems|test-runner))\//,
+  /\/bench\/(?:experiments|papers|stores|workloads)\//,
+  /\/(?:tangolog|sweep|open-report|write-report|existing-store)\.test\./,
+  /\/adapters\/testing\/(?:cluster|load|writes)\.test\./,
+  /\/(?:actor-system|actor-exit|append-many|append-many-faults|leaks|node-settings)\.test\./,
+  /\/(?:etcd-\w+|shrinking|store-copy|store-faults)\.test\./,
+  /\/tango-objects\/testing\/(?:cluster|low-threshold|process-kills|stress)\//,
+  /\/tango-objects\/testing\/(?:disk\/(?!commit-objects)|processes\/(?!opening))/,
+  /\/(?:fair-shares|fake-timers|fast-path|reading-costs|contract-cases|versions)\.test\./,
+  /\/(?:following|large-states|shared-tables|size-limit|indexed-tables|overlay)\.test\./,
+  /\/(?:history-bytes|trimmed-backups|metrics|process-list|ending-owner|pool-deaths)\.test\./,
+  /\/testing\/jobs\/jobs(?:-faults|-shutdown)?\.test\./,
 ];
 
 /**
