@@ -25,6 +25,8 @@ export const EMPTY_ENTRY: JudgedEntry = { records: [], aborted: NONE_ABORTED, by
  */
 const ENTRIES_MAX = 256;
 const BYTES_MAX = 32 * 1024;
+/** An entry up to this size evicts no large entry, which records.test.ts checks. ENTRIES_MAX of them fit. */
+const SHORT_BYTES_MAX = BYTES_MAX / ENTRIES_MAX;
 
 export class RecentEntries {
   /** Allocated with the first entry, because many playbacks never play one. */
@@ -47,7 +49,7 @@ export class RecentEntries {
     this.#bytes += entry.bytes - (this.#entries[at]?.bytes ?? 0);
     this.#entries[at] = entry;
     // Retain the newest entry, however large: every concurrent commit has to be compared with it.
-    if (this.#bytes > BYTES_MAX) this.#forgetBelow(position);
+    if (this.#bytes > BYTES_MAX && entry.bytes > SHORT_BYTES_MAX) this.#forgetBelow(position);
   }
 
   #forgetBelow(last: Position): void {
