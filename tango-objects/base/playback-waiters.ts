@@ -32,12 +32,16 @@ export abstract class PlaybackWaiters {
   async #play(): Promise<void> {
     // Defer the start: the caller may be in a transaction function, where waiting is not allowed.
     await null;
+    let hasEnded = false;
     try {
       await this.#playUntil(() => {
         this.#isPlaying = this.hasWaiters();
-        return this.#isPlaying ? undefined : true;
+        hasEnded = !this.#isPlaying;
+        return hasEnded || undefined;
       });
     } catch (error) {
+      // After the end, a new waiter may have started another loop.
+      if (hasEnded) return;
       this.#isPlaying = false;
       this.fail(error);
     }

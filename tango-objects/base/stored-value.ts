@@ -68,38 +68,18 @@ function tryFreeze(value: object, ancestors: object[]): boolean {
 }
 
 function copyOf<T>(value: T): T {
-  return isObject(value) ? (deepCopy(value, new Copies()) as T) : value;
+  return isObject(value) ? (deepCopy(value, new Map()) as T) : value;
 }
 
-/** Maps originals to their copies, so that a deep copy preserves shared references and cycles. */
-class Copies {
-  /** The first few pairs, as original, copy, original, copy … A short linear search is faster than a Map. */
-  readonly #first: object[] = [];
-  #others: Map<object, object> | undefined;
-
-  of(value: object): object | undefined {
-    const first = this.#first;
-    for (let i = 0; i < first.length; i += 2) if (first[i] === value) return first[i + 1];
-    return this.#others?.get(value);
-  }
-
-  add(value: object, copy: object): void {
-    if (this.#first.length < LINEAR_SEARCH_MAX) this.#first.push(value, copy);
-    else (this.#others ??= new Map()).set(value, copy);
-  }
-}
-
-/** The maximum length of `Copies.#first`: 16 pairs. */
-const LINEAR_SEARCH_MAX = 2 * 16;
-
-function deepCopy(value: object, copies: Copies): object {
+/** `copies` maps originals to their copies, so that shared references and cycles are preserved. */
+function deepCopy(value: object, copies: Map<object, object>): object {
   // A Date is not recorded in `copies`, so a Date that occurs twice becomes two Dates.
   if (value instanceof Date) return new Date(value.getTime());
-  const known = copies.of(value);
+  const known = copies.get(value);
   if (known !== undefined) return known;
   if (isPlain(value)) {
     const copy = (Array.isArray(value) ? value.slice() : { ...value }) as Record<string, unknown>;
-    copies.add(value, copy);
+    copies.set(value, copy);
     for (const name in copy) {
       const child = copy[name];
       if (isObject(child)) copy[name] = deepCopy(child, copies);
@@ -109,7 +89,7 @@ function deepCopy(value: object, copies: Copies): object {
   const copyChild = (child: unknown): unknown =>
     isObject(child) ? deepCopy(child, copies) : child;
   const copy = copyWithoutChildren(value);
-  copies.add(value, copy);
+  copies.set(value, copy);
   if (value instanceof Map)
     for (const [key, child] of value)
       (copy as Map<unknown, unknown>).set(copyChild(key), copyChild(child));

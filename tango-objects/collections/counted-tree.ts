@@ -151,7 +151,8 @@ export class CountedTree<T> {
 
   /**
    * Removes and returns the items for the new sibling of an overfull node: the upper half, or only the last
-   * item if that was just added. Appending therefore leaves the nodes full.
+   * item if that was just added. Appending therefore leaves the nodes full:
+   * `tangolog bench structures`, row "list, memory".
    */
   #splitOff<I>(items: I[], isAtEnd: boolean): I[] {
     return items.splice(isAtEnd ? this.#width : this.#width >> 1);
@@ -168,7 +169,10 @@ export class CountedTree<T> {
     return element;
   }
 
-  /** Removes an empty child, or merges a small child with a sibling if both fit in one node. */
+  /**
+   * Removes an empty child, or merges a small child with a sibling if both fit in one node. The tree of a
+   * list that shrinks then stays O(log n) deep, as docs/guides/objects.md promises.
+   */
   #rebalance(branch: Branch<T>, slot: number): void {
     const { items } = branch;
     if (items[slot].size === 0) {

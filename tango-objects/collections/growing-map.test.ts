@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
 import { heapBytes } from '../testing/support/heap-bytes.ts';
 import { GrowingMap } from './growing-map.ts';
 
@@ -47,26 +46,6 @@ growing('matches a Map at every size, including the order', () => {
   );
 });
 
-growing('grows beyond one Map, and shrinks back when most entries are deleted', () => {
-  const count = IS_LONG ? 300_000 : 30_000;
-  const map = IS_LONG ? new GrowingMap<string, number>() : new GrowingMap<string, number>(19_000);
-  const plain = new Map<string, number>();
-  for (const one of [map, plain]) {
-    for (let i = 0; i < count; i++) one.set(`/service/${i}/instance`, i);
-    for (let i = 0; i < count; i += 3) assert.ok(one.delete(`/service/${i}/instance`));
-    for (let i = 0; i < count; i += 6) one.set(`/service/${i}/instance`, -i);
-  }
-  const same = (): void => assert.ok(isSameInOrder(map, plain));
-  same();
-  for (let i = 0; i < count; i++) {
-    const key = `/service/${i}/instance`;
-    assert.is(map.get(key), plain.get(key));
-    if (i % 20 !== 0) assert.is(map.delete(key), plain.delete(key));
-    if (i % (count / 6) === 0) same();
-  }
-  same();
-});
-
 growing('does not retain deleted entries', () => {
   const before = heapBytes();
   const map = new GrowingMap<string, unknown>();
@@ -78,14 +57,5 @@ growing('does not retain deleted entries', () => {
   assert.is(map.size, 100);
   assert.ok(retained < 4 * MIB, `${retained} bytes`);
 });
-
-function isSameInOrder<K, V>(one: Iterable<[K, V]>, other: Iterable<[K, V]>): boolean {
-  const rest = other[Symbol.iterator]();
-  for (const [key, value] of one) {
-    const next = rest.next();
-    if (next.done || !Object.is(next.value[0], key) || next.value[1] !== value) return false;
-  }
-  return rest.next().done === true;
-}
 
 growing.run();

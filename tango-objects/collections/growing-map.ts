@@ -4,13 +4,10 @@
  */
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
-/** Once the size falls below `mapMax / SHRINK_FACTOR`, all entries move back into the native Map. */
-const SHRINK_FACTOR = 8;
-
 /**
  * A map that grows without long pauses. (A native Map of a million entries takes 80 ms to double.) The
  * first `mapMax` entries are in a native Map, which is fastest to read, and later entries are in a
- * HashTable.
+ * HashTable. See `tangolog bench elements --full`, row "load, pause" of an indexed map.
  *
  * Keys must be primitives. Iteration is in insertion order, and the map must not change during it.
  */
@@ -44,12 +41,7 @@ export class GrowingMap<K, V> implements Iterable<[K, V]> {
   }
 
   delete(key: K): boolean {
-    const isDeleted = this.#map.delete(key) || this.#table?.delete(key) === true;
-    if (this.#table !== undefined && this.size * SHRINK_FACTOR < this.#mapMax) {
-      for (const [movedKey, value] of this.#table) this.#map.set(movedKey, value);
-      this.#table = undefined;
-    }
-    return isDeleted;
+    return this.#map.delete(key) || this.#table?.delete(key) === true;
   }
 
   [Symbol.iterator](): IterableIterator<[K, V]> {

@@ -1,24 +1,25 @@
 /** An insertion-ordered hash table that grows without long pauses. */
 
 import { type Cursor, NEVER } from '../map/versioned-entries.ts';
-import { EntryChunks, HOLE } from './entry-chunks.ts';
+import { EntrySlabs, TOMBSTONE } from './entry-slabs.ts';
 
 /**
  * The most keys to store in one native Map. V8 rehashes a growing Map in a single pause, which takes about
- * 10 ms when the Map reaches 2^18 keys.
+ * 10 ms when the Map reaches 2^18 keys. The gain shows in `tangolog bench expiry`, row "load, pause".
  */
 export const MAP_MAX = 190_000;
 /**
  * The limit for a HashTable's #first once a key is added with a deadline. Expiring keys are added and
  * deleted continually, so V8 rehashes #first and #firstValues repeatedly, and each rehash is a pause that
  * grows with their size. A small #firstValues also offsets the memory that the deadlines need.
+ * docs/guides/expiry.md promises both.
  */
 const EXPIRING_MAP_MAX = 16_000;
 /** A Map of a million keys takes 80 ms to double. Spread over this many Maps, each takes under 1 ms. */
 const SHARDS = 256;
-/** Compaction (removing the holes from #entries) does not start until there are more holes than this. */
-const HOLES_MAX = 64;
-/** The number of entries that each insertion or deletion processes while compaction is in progress. */
+/** Compaction, which removes the tombstones, does not start until there are more than this. */
+const TOMBSTONES_MAX = 64;
+/** The entries that each insertion or deletion compacts. Changes stay O(1): docs/guides/objects.md. */
 const COMPACTION_STEP = 4;
 
 /**
@@ -28,7 +29,7 @@ const COMPACTION_STEP = 4;
  *   #first, #shards   key ─▶ entry number
  *   #entries          entry number ─▶ key · value · version · deadline, in insertion order
  *
- * Deleting an entry leaves a hole in #entries. Incremental compaction starts when holes outnumber entries.
+ * Deleting an entry leaves a tombstone. Incremental compaction starts when tombstones outnumber entries.
  * VersionedEntries in map/versioned-entries.ts documents `earliest`, deadline() and due().
  */
 export class HashTable<K, V> implements Iterable<[key: K, value: V, version: number]> {
@@ -37,15 +38,16 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
   #firstMax: number;
   readonly #first = new Map<K, number>();
   /**
-   * A second copy of the values of #first. It saves get() the extra cache misses of reading #entries.
+   * A second copy of the values of #first. It saves get() the extra cache misses of reading #entries:
+   * `tangolog bench object-get --full`, row "get" with 100,000 keys.
    */
   readonly #firstValues = new Map<K, V>();
   /** The keys that did not fit in #first, or undefined if all keys are in #first. */
   #shards: Map<K, number>[] | undefined;
-  readonly #entries = new EntryChunks<K, V>();
-  /** All entries below this number are holes. */
+  readonly #entries = new EntrySlabs<K, V>();
+  /** All entries below this number are tombstones. */
   #start = 0;
-  /** The number of entries, including holes. */
+  /** The number of entries, including tombstones. */
   #end = 0;
   #size = 0;
   /**
@@ -64,8 +66,8 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     return this.#size;
   }
 
-  /** The number of entries, including holes. Tests use it to check compaction. */
-  get entriesAndHoles(): number {
+  /** The number of entries, including tombstones. Tests use it to check compaction. */
+  get entriesAndTombstones(): number {
     return this.#end;
   }
 
@@ -136,7 +138,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     const entries = this.#entries;
     for (let entry = this.#start; entry < this.#end; entry++) {
       const key = entries.key(entry);
-      if (key !== HOLE) yield [key, entries.value(entry), entries.version(entry)];
+      if (key !== TOMBSTONE) yield [key, entries.value(entry), entries.version(entry)];
     }
   }
 
@@ -174,8 +176,8 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     else this.#ensureShard(key).delete(key);
     this.#entries.erase(entry);
     this.#size--;
-    // Free the shards once they are empty, but only if #first has ample capacity. Otherwise the next keys
-    // would recreate them.
+    // Free empty shards, unless the next keys would recreate them, so that a read need not hash its key
+    // twice: `tangolog bench structures`, row "shrunk map".
     if (this.#size === this.#first.size && this.#size < this.#firstMax / 2)
       this.#shards = undefined;
   }
@@ -188,18 +190,18 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     const version = entries.version(entry);
     const deadline = entries.deadline(entry);
     return () => {
-      if (entries.key(entry) === HOLE) this.#register(key, entry, value);
+      if (entries.key(entry) === TOMBSTONE) this.#register(key, entry, value);
       else if (this.#first.has(key)) this.#firstValues.set(key, value);
       entries.put(entry, key, value, version, deadline);
       this.#start = Math.min(this.#start, entry);
     };
   }
 
-  /** Advances compaction by a few entries. A full pass removes all holes that existed when it started. */
+  /** Advances compaction by a few entries. A pass removes all tombstones that existed at its start. */
   #compact(): void {
     if (this.undo !== undefined) return;
     if (this.#compactFrom === undefined) {
-      if (this.#end - this.#size <= Math.max(HOLES_MAX, this.#size)) return;
+      if (this.#end - this.#size <= Math.max(TOMBSTONES_MAX, this.#size)) return;
       this.#compactFrom = this.#start;
       this.#compactTo = 0;
     }
@@ -211,11 +213,11 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
         return this.#entries.truncate(this.#end);
       }
       const entry = this.#compactFrom++;
-      if (this.#entries.key(entry) !== HOLE) this.#move(entry, this.#compactTo++);
+      if (this.#entries.key(entry) !== TOMBSTONE) this.#move(entry, this.#compactTo++);
     }
   }
 
-  /** Moves an entry into the hole at `to`. */
+  /** Moves an entry into the tombstone at `to`. */
   #move(from: number, to: number): void {
     if (from === to) return;
     this.#start = Math.min(this.#start, to);

@@ -30,7 +30,10 @@ function isEncoded(id: KeyId): boolean {
 export class KeyedMap<K, V> implements HeapEntries<K, V> {
   readonly #mapMax: number;
   #entries: HashTable<KeyId, V>;
-  /** The original of each encoded key, to avoid decoding. Undefined until the first such key is set. */
+  /**
+   * The original of each encoded key, to avoid decoding: `tangolog bench structures`, row "array keys".
+   * Undefined until the first such key is set.
+   */
   #keys: GrowingMap<KeyId, K> | undefined;
 
   constructor(mapMax = MAP_MAX) {
@@ -67,9 +70,7 @@ export class KeyedMap<K, V> implements HeapEntries<K, V> {
   }
 
   set(key: K, value: V, version = 0, deadline?: number): void {
-    // Fast path: ordinary strings and numbers are their own IDs.
-    const isId = typeof key === 'string' ? key.charCodeAt(0) !== 0 : typeof key === 'number';
-    const id = isId ? key : keyIdOf(key);
+    const id = keyIdOf(key);
     if (id !== key && isEncoded(id)) this.#rememberKey(id, key);
     this.#entries.set(id, value, version, deadline);
   }

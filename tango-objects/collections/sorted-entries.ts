@@ -23,8 +23,6 @@ export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, 
    */
   #owner = {};
   #root = new SortedNode<K>(this.#owner, true);
-  /** The number of snapshot() calls so far. tryOut() uses it to detect new snapshots. */
-  #snapshotCount = 0;
   /** The leaf that the last #find() reached. */
   #leaf = this.#root;
 
@@ -53,7 +51,6 @@ export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, 
   /** Returns the root of an immutable snapshot of the tree, in O(1). */
   snapshot(): SortedNode<K> {
     this.#owner = {};
-    this.#snapshotCount++;
     return this.#root;
   }
 
@@ -144,14 +141,9 @@ export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, 
    */
   tryOut(): Undo {
     const root = this.#root;
-    const owner = this.#owner;
-    const snapshotCount = this.#snapshotCount;
     this.#owner = {};
     return nestable(() => {
       this.#root = root;
-      // Make the old nodes writable again, unless a snapshot was taken during speculation: that snapshot
-      // shares nodes with the old root.
-      if (this.#snapshotCount === snapshotCount) this.#owner = owner;
     });
   }
 
@@ -206,12 +198,7 @@ export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, 
     if (deadline < node.deadline(row)) node.setDeadline(row, deadline);
     if (!this.#set(child, key, value, version, deadline)) return false;
     node.numbers[row]++;
-    const width = this.#width;
-    if (child.keys.length <= width) return true;
-    // If the new key is the last key under this node, split off only that row. Nodes then stay full when
-    // keys arrive in order, as from a checkpoint.
-    const isLast = row === node.keys.length - 1 && child.keys[width] === key;
-    node.split(row, isLast ? width : width >> 1);
+    if (child.keys.length > this.#width) node.split(row, this.#width >> 1);
     return true;
   }
 
@@ -233,7 +220,10 @@ export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, 
     this.#mergeIfSmall(node, row - 2);
   }
 
-  /** Merges a child with its right sibling if the result would be at most three quarters full. */
+  /**
+   * Merges a child with its right sibling if the result would be at most three quarters full. The tree of
+   * a map that shrinks then stays O(log n) deep, as docs/guides/objects.md promises.
+   */
   #mergeIfSmall(branch: SortedNode<K>, row: number): void {
     if (row < 0 || row + 1 >= branch.keys.length) return;
     const rows = branch.child(row).keys.length + branch.child(row + 1).keys.length;

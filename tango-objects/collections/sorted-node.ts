@@ -20,7 +20,10 @@ export class SortedNode<K> {
   numbers: number[] = [];
   /** May be undefined, which means that the deadline of every row is NEVER. */
   deadlines: number[] | undefined;
-  /** An upper bound for the deadlines in this subtree. After that time, a cursor skips the whole subtree. */
+  /**
+   * An upper bound for the deadlines in this subtree. After that time, a cursor skips the whole subtree:
+   * `tangolog bench expiry --full`, row "first read of a backlog".
+   */
   latest = BEFORE_ALL_DEADLINES;
 
   constructor(owner: object, isLeaf: boolean) {

@@ -2,8 +2,7 @@
 import { nearestWord, show } from '../../common/arguments.ts';
 import { HIDDEN_TYPES } from '../../runtime/objects/base/object-type.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
-import type { TypeDescriptor } from '../base/type-descriptor.ts';
-import { BUILT_IN_TYPES } from '../built-in-types.ts';
+import { BUILT_IN_TYPES, type TypeDescriptor } from '../built-in-types.ts';
 import { type ClassLines, type Fields, LineError, type ViewLines } from './class-lines.ts';
 import { unknownClass } from './unknown-class.ts';
 

@@ -4,6 +4,7 @@ import {
   ADD,
   COMPLETE,
   DELETE,
+  DRAIN,
   END_WORKER,
   EXPIRE,
   FAIL,
@@ -15,7 +16,6 @@ import {
   LIMIT,
   limitOf,
   MOVE_START,
-  PAUSE,
   POSTPONE,
   PROGRESS,
   RECOVER,
@@ -124,7 +124,7 @@ export function describeJobs(stored: unknown): JobChange {
     case END_WORKER:
     case RECOVER:
       return { giveBack: change[3] };
-    case PAUSE:
+    case DRAIN:
       return { pause: true };
     case FLAG_THREADS:
     case UNFLAG_THREADS:

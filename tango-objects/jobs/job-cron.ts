@@ -14,7 +14,7 @@ const DAY_MS = 86_400_000;
 const EXPRESSION_LENGTH_MAX = 1024;
 /** A name such as `@daily`, or five or six fields. With a seventh field, the year, a schedule would end. */
 const EXPRESSION = /^\s*(@[a-z]+|[^\s:]+(\s+[^\s:]+){4,5})\s*$/i;
-/** How many parsed expressions, and how many time zones, are cached. */
+/** How many expressions and time zones are cached: `tangolog bench structures`, row "add a cron job". */
 const CACHED_MAX = 64;
 
 /**

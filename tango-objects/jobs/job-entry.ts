@@ -8,14 +8,13 @@
  *   worker    The session id under which a thread took a job. The job belongs to the thread, not the session.
  *   run       One occurrence of a job, with all its attempts. (The type `Run` identifies a single attempt.)
  *   release   To requeue a running job without counting its attempt.
- *   terms     The options that are stored with a job. They are unrelated to a session's `term`.
+ *   terms     The options that are stored with a job.
  *   timing    What a job records about the clock that set its times. See job-timing.ts.
  *   isolated  Suspected of crashing its thread, and therefore run apart from ordinary jobs.
  *   shared    A shared crash interrupts several jobs, so it is unknown which of them caused it.
  */
 import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { Stored } from '../base/stored-value.ts';
-import { compareKeys } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
 import { isSameTerms, type JobTerms, termsKey } from './job-terms.ts';
@@ -141,8 +140,6 @@ export function newJob<T>(
   };
 }
 
-/** The maximum number of entries in a node of the tree. */
-const TREE_WIDTH = 64;
 /** The maximum number of distinct terms that get an index. Jobs with other terms are stored as objects. */
 const TERMS_MAX = 4096;
 /** From this job number on, the packed number would not be a safe integer. */
@@ -165,35 +162,30 @@ class AnnotatedData {
 
 /**
  * Jobs by key. There may be millions of jobs that have never been taken, so they are not stored as JobEntry
- * objects. Each is packed into a row of SortedEntries, whose three columns are named for their use in maps:
+ * objects: docs/guides/jobs.md promises about the size of a map entry. Each is packed into a row of
+ * SortedEntries, whose three columns are named for their use in maps:
  *
  *                  value       version                                   deadline
  *    never taken   data        number * TERMS_MAX + index of its terms   dueAt
  *    any other     the entry   UNPACKED                                  unused
  */
 export class JobEntries<T> {
-  readonly #rows = new SortedEntries<string, unknown>(compareKeys, TREE_WIDTH);
+  readonly #rows = new SortedEntries<string, unknown>();
   /** The terms by index. Append-only, since a checkpoint may still read older rows. Not replicated state. */
   readonly #terms: JobTerms[] = [];
   /** Maps each termsKey() to an index in #terms. */
   readonly #indexes = new Map<string, number>();
-  /** The index that was last looked up. Consecutive jobs usually have equal terms. */
-  #lastIndex = 0;
-  /** Caches the entry that was last read or set. Each step of a job reads its entry several times. */
-  #recent: JobEntry<T> | undefined;
 
   get size(): number {
     return this.#rows.size;
   }
 
   get(key: string): JobEntry<T> | undefined {
-    if (this.#recent?.key === key) return this.#recent;
     const rows = this.#rows;
     const version = rows.version(key);
     if (version === undefined) return undefined;
     const dueAt = version === UNPACKED ? 0 : rows.deadline(key);
-    this.#recent = this.#entryOf(key, rows.get(key), version, dueAt);
-    return this.#recent;
+    return this.#entryOf(key, rows.get(key), version, dueAt);
   }
 
   /** Returns the sequence number of a job. The key must have a job. */
@@ -203,7 +195,6 @@ export class JobEntries<T> {
   }
 
   set(job: JobEntry<T>): void {
-    this.#recent = job;
     const isNew =
       job.attempt === 0 &&
       !job.wasReleased &&
@@ -220,7 +211,6 @@ export class JobEntries<T> {
   }
 
   delete(key: string): void {
-    this.#recent = undefined;
     this.#rows.delete(key);
   }
 
@@ -246,12 +236,11 @@ export class JobEntries<T> {
   /** Returns the index of these terms, adding them if they are new, or undefined if they get no index. */
   #indexOf(terms: JobTerms): number | undefined {
     const all = this.#terms;
-    if (all.length > 0 && isSameTerms(all[this.#lastIndex], terms)) return this.#lastIndex;
     const name = termsKey(terms);
     if (!this.#indexes.has(name) && all.length < TERMS_MAX)
       this.#indexes.set(name, all.push(terms) - 1);
-    this.#lastIndex = this.#indexes.get(name) ?? 0;
-    return isSameTerms(all[this.#lastIndex], terms) ? this.#lastIndex : undefined;
+    const index = this.#indexes.get(name);
+    return index !== undefined && isSameTerms(all[index], terms) ? index : undefined;
   }
 }
 

@@ -1,12 +1,14 @@
 /**
  * How the operations of a TangoJobs change the size of its state. Only an add, a progress report and a large
- * result or error can hit the data limit: a job must always be able to end (job-overflow.ts).
+ * result or error can hit the data limit: a job must always be able to end: see shortened().
  */
 import {
   ALWAYS_ALLOWED,
   elementSize,
+  encodedSize,
   overwriteGrowth,
 } from '../../runtime/objects/base/state-growth.ts';
+import { isDataLimit } from '../../runtime/objects/records/change-errors.ts';
 import { contentOf } from '../base/stored-value.ts';
 import { type JobEntry, newJob } from './job-entry.ts';
 import {
@@ -24,8 +26,8 @@ import {
   SUBMIT,
   type Submit,
 } from './job-operation.ts';
-import { hasLargeOutcome, outcomeOf } from './job-overflow.ts';
 import { awaitingJob, entryAfter, expiredJobs } from './job-results.ts';
+import { codeOf } from './job-retries.ts';
 import { runOfOperation } from './job-rules.ts';
 import { submittedJob, withSuccessor } from './job-schedule.ts';
 import { encodeJob } from './job-state.ts';
@@ -109,4 +111,57 @@ function submitGrowth<T>(table: JobTable<T>, operation: Submit<T>): number {
 
 function jobSize<T>(job: JobEntry<T>): number {
   return elementSize(encodeJob(job));
+}
+
+/** The largest outcome that is always accepted: characters of an error, or bytes of a result. */
+const SMALL_OUTCOME_MAX = 100;
+
+/** Returns the result or the error that the operation stores, or undefined. */
+export function outcomeOf(operation: Operation<unknown>): unknown {
+  switch (operation[0]) {
+    case COMPLETE:
+      return operation[7];
+    case REJECT:
+    case ABANDON:
+      return operation[6];
+    case SET_RESULT:
+    case LATE_ERROR:
+      return operation[5];
+    default:
+      return undefined;
+  }
+}
+
+/** Returns true if the data limit may reject the operation because of its result or error. */
+function hasLargeOutcome(operation: Operation<unknown>): boolean {
+  const outcome = outcomeOf(operation);
+  if (outcome === undefined) return false;
+  const size = hasResult(operation) ? encodedSize(outcome) : (outcome as string).length;
+  return size > SMALL_OUTCOME_MAX;
+}
+
+/**
+ * How an attempt ends at the data limit. Results and errors count as data, but a job must always be able to
+ * end, or a backlog that fills the log could never be cleared. Small outcomes are therefore always accepted.
+ * If a larger outcome is rejected, an error is shortened, and a result fails its job.
+ * If the log or the disk lacks space for another reason, a result waits for it, like any other change.
+ *
+ * Returns the operation to write in place of an operation that failed with `error`. Rethrows the error unless
+ * a large outcome did not fit. For a result at the data limit, throws the kind of error that an unstorable
+ * value causes.
+ */
+export function shortened<T>(operation: Operation<T>, error: unknown): Operation<T> {
+  const isFull = codeOf(error) === 'ERR_LOG_FULL' || codeOf(error) === 'ERR_DISK_FULL';
+  if (!isFull || !hasLargeOutcome(operation)) throw error;
+  if (hasResult(operation)) {
+    throw isDataLimit(error) ? new Error('the data limit is reached', { cause: error }) : error;
+  }
+  const text = `${(outcomeOf(operation) as string).slice(0, SMALL_OUTCOME_MAX - 1)}…`;
+  const short: [...Operation<T>] = [...operation];
+  short[operation[0] === LATE_ERROR ? 5 : 6] = text;
+  return short;
+}
+
+function hasResult([code]: Operation<unknown>): boolean {
+  return code === COMPLETE || code === SET_RESULT;
 }

@@ -13,7 +13,7 @@ import { nextOccurrence } from './job-cron.ts';
 import { type JobFields, type JobLimit, SUBMIT_FIELDS } from './job-options.ts';
 import { appendFields } from './job-terms.ts';
 
-// Format 1. Only TAKE, DELETE and PAUSE are still written, and job-rules.ts applies them.
+// Format 1. Only TAKE, DELETE and DRAIN are still written, and job-rules.ts applies them.
 export const ADD = 0;
 export const TAKE = 1;
 export const FINISH = 2;
@@ -22,7 +22,7 @@ export const GIVE_BACK = 4;
 export const DELETE = 5;
 export const END_WORKER = 6;
 /** Written by drain(): the threads in a range of incarnations, which is one process, take no more jobs. */
-export const PAUSE = 7;
+export const DRAIN = 7;
 
 // Format 2. Its other codes are in FORMAT_2_CODES.
 /** Like TAKE, which takes the next due ordinary job, but for an isolated job. */
@@ -43,7 +43,7 @@ export const UNFLAG_THREADS = 18;
 export const PROGRESS = 21;
 /** Replaces the limits of the queue. */
 export const LIMIT = 23;
-/** Pauses or resumes the whole queue. Unrelated to PAUSE. */
+/** Pauses or resumes the whole queue. */
 export const SET_PAUSED = 24;
 /** Removes up to EXPIRE_BATCH_SIZE results whose `keepMs` has passed, with their finished jobs. */
 export const EXPIRE = 25;
@@ -103,7 +103,7 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [GIVE_BACK]: 4,
   [DELETE]: 2,
   [END_WORKER]: 4,
-  [PAUSE]: 3,
+  [DRAIN]: 3,
   [SUBMIT]: SUBMIT_FIELDS_START + SUBMIT_FIELDS.length,
   [TAKE_ISOLATED]: 4,
   [COMPLETE]: 9,
@@ -230,7 +230,7 @@ export type Operation<T> =
   | readonly [typeof GIVE_BACK, ...run: Format1Run]
   | readonly [typeof DELETE, key: string]
   | readonly [typeof END_WORKER, worker: SessionId, now: number, keys: readonly string[]]
-  | readonly [typeof PAUSE, firstThread: number, lastThread: number]
+  | readonly [typeof DRAIN, firstThread: number, lastThread: number]
   | Submit<T>
   | Complete
   | readonly [typeof RELEASE, ...run: Run, now: number]
@@ -315,4 +315,22 @@ export function checkFlags(what: 'operation' | 'state', flags: unknown): asserts
 /** The error for stored data that this version cannot interpret. `which` has the form `name=value`. */
 export function unknownData(what: 'operation' | 'state', which: string): UnknownFormatError {
   return unknownFormat(what, `type=jobs, ${which}`);
+}
+
+/** The conflict key of operations that name no job, such as a take. */
+export const TAKE_CONFLICT_KEY = 'taking';
+/** The conflict key of EXPIRE, which may remove any finished job. */
+export const EXPIRY_CONFLICT_KEY = 'expiry';
+
+/** Returns the conflict key of a job, which never equals one of the keys above. */
+export function conflictKeyOfJob(key: string): string {
+  return `job ${key}`;
+}
+
+/** Returns the conflict keys of an operation. An empty list conflicts with the whole object. */
+export function conflictKeysOf(operation: Operation<unknown>): string[] {
+  if (operation[0] === LEAVE) return [];
+  if (operation[0] === EXPIRE) return [EXPIRY_CONFLICT_KEY];
+  if (operation[0] === RECOVER) return [TAKE_CONFLICT_KEY, ...operation[3].map(conflictKeyOfJob)];
+  return [typeof operation[1] === 'string' ? conflictKeyOfJob(operation[1]) : TAKE_CONFLICT_KEY];
 }

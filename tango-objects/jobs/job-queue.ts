@@ -1,6 +1,7 @@
 /**
  * A priority queue of the keys of waiting jobs, ordered by priority (highest first), due time and job
- * number. It is a sorted list that is split into pages, so an insertion moves only one page's elements.
+ * number. It is a sorted list that is split into pages, so an insertion moves only one page's elements, and
+ * has the time and memory costs that docs/guides/jobs.md promises.
  */
 import { countWhile } from '../collections/count-while.ts';
 

@@ -6,7 +6,7 @@ import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { TIMER_MS_MAX } from './job-deadline.ts';
 import { recoverOperation } from './job-endings.ts';
 import { publishFailure } from './job-failure.ts';
-import { FLAG_THREADS, PAUSE, ThreadFlag } from './job-operation.ts';
+import { DRAIN, FLAG_THREADS, ThreadFlag } from './job-operation.ts';
 import { checkMs } from './job-options.ts';
 import { type FailedAttempt, THREAD_ENDED } from './job-rules.ts';
 import type { JobTable } from './job-table.ts';
@@ -50,7 +50,7 @@ export async function drainProcess<T>(
   const { timeoutMs } = options;
   if (timeoutMs !== undefined) checkMs('timeoutMs', timeoutMs);
   const [first, last] = context.sessions?.ofProcess() ?? [0, 0];
-  await context.change([PAUSE, first, last]);
+  await context.change([DRAIN, first, last]);
   const timeout = new AbortController();
   const cancelTimeout =
     timeoutMs === undefined

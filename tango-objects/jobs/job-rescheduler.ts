@@ -13,8 +13,8 @@ import { rateOpensAt } from './queue-state.ts';
 
 /** The maximum number of operations in flight. */
 const BATCH_SIZE = 256;
-/** The pause after a repair. It limits the writes if the clocks of two machines disagree. */
-const PAUSE_MS = 1000;
+/** The minimum time between two repairs. It limits the writes if the clocks of two machines disagree. */
+const REPAIR_INTERVAL_MS = 1000;
 
 export class JobRescheduler<T> {
   readonly #context: JobsContext<T>;
@@ -36,13 +36,13 @@ export class JobRescheduler<T> {
       isAhead(table.latestSetAt, now) || table.hasUnscheduled || isRateAhead(table, now);
     if (!isNeeded || this.#clock.now() < this.#readyAtMs) return;
     this.#readyAtMs = Number.POSITIVE_INFINITY;
-    const pause = (): void => {
-      this.#readyAtMs = this.#clock.now() + PAUSE_MS;
+    const delayNext = (): void => {
+      this.#readyAtMs = this.#clock.now() + REPAIR_INTERVAL_MS;
     };
     // If a write fails, a later check repeats it. work() learns of a permanent error from its own calls.
     Promise.resolve()
       .then(() => this.#repair())
-      .then(pause, pause);
+      .then(delayNext, delayNext);
   }
 
   async #repair(): Promise<void> {

@@ -1,13 +1,10 @@
-/**
- * Retries the log writes of `work`, and decides which of their errors are permanent. The retries of a
- * failed job are unrelated: see job-rules.ts.
- */
+/** Repeats the log writes of `work` that have failed, and decides which of their errors are permanent. */
 import { TangoError } from '../../common/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 
-/** The pause before a failed write is retried. */
-const RETRY_MS = 500;
+/** The delay before a failed write is repeated. */
+const REPEAT_MS = 500;
 /** The codes of errors after which the same change would fail again. */
 const PERMANENT_CODES: ReadonlySet<string> = new Set([
   'ERR_CLOSED',
@@ -35,7 +32,7 @@ export function isValueError(error: unknown): boolean {
 }
 
 /**
- * Retries the change until it is in the log, because the job stays with this thread until then. Rejects on a
+ * Repeats the change until it is in the log, because the job stays with this thread until then. Rejects on a
  * permanent error.
  */
 export async function untilRecorded<R>(change: () => Promise<R>): Promise<R> {
@@ -44,13 +41,13 @@ export async function untilRecorded<R>(change: () => Promise<R>): Promise<R> {
       return await change();
     } catch (error) {
       if (isPermanent(error)) throw error;
-      await pauseBeforeRetry();
+      await delayAfterError();
     }
   }
 }
 
-/** Resolves after RETRY_MS, or as soon as the signal is aborted. Keeps the thread alive. */
-export function pauseBeforeRetry(signal?: AbortSignal): Promise<void> {
+/** Resolves after REPEAT_MS, or as soon as the signal is aborted. Keeps the thread alive. */
+export function delayAfterError(signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const unsubscribe = whenAborted(signal, () => {
       clearTimeout(timer);
@@ -59,6 +56,6 @@ export function pauseBeforeRetry(signal?: AbortSignal): Promise<void> {
     const timer = setTimeout(() => {
       unsubscribe();
       resolve();
-    }, RETRY_MS);
+    }, REPEAT_MS);
   });
 }

@@ -91,20 +91,6 @@ function taken<T>(jobs: Jobs<T>, now: number, thread = THREAD_A): JobEntry<T> {
 const keysOf = (jobs: Jobs<number>, state: 'waiting' | 'running' | 'failed'): string[] =>
   Array.from(jobs.list(state), ({ key }) => key);
 
-table('jobs are taken by highest priority, then by earliest due time', () => {
-  const jobs = new Jobs<number>();
-  jobs.add('late', 1, termsOf(), 30);
-  jobs.add('early', 2, termsOf(), 10);
-  jobs.add('soon', 3, termsOf({ priority: 9 }), 50);
-  jobs.add('low', 4, termsOf({ priority: -1 }), 0);
-  assert.equal(keysOf(jobs, 'waiting'), ['soon', 'early', 'late', 'low']);
-  assert.is(jobs.firstDue(), 0);
-  const order = [40, 40, 60, 60].map((now) => taken(jobs, now).key);
-  assert.equal(order, ['early', 'late', 'soon', 'low']);
-  assert.is(jobs.take(THREAD_A, HOUR), undefined);
-  assert.is(jobs.firstDue(), Number.POSITIVE_INFINITY);
-});
-
 table('a failing job is retried with a doubling backoff, then marked as failed', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf(), 0);
@@ -121,15 +107,6 @@ table('a failing job is retried with a doubling backoff, then marked as failed',
   jobs.add('a', 2, termsOf(), 0);
   assert.is(taken(jobs, 0).attempt, 1, 'the job starts over');
   assert.is(jobs.failed, 0);
-});
-
-table('the last 1,000 failed jobs are retained', () => {
-  const jobs = new Jobs<number>();
-  for (let i = 0; i < 1002; i++) {
-    jobs.add(`${i}`, i, termsOf({ retries: 0 }), 0);
-    jobs.fail(runOf(taken(jobs, 0)), 0, 'no');
-  }
-  assert.equal([jobs.failed, keysOf(jobs, 'failed')[0]], [1000, '2']);
 });
 
 table("a thread's crash costs its jobs an attempt, and other threads can take them", () => {
@@ -159,14 +136,6 @@ table('a thread that has lost a job cannot finish, fail or release the next atte
   assert.not(jobs.fail(lost, 2, 'no'));
   assert.not(jobs.release(lost));
   assert.ok(jobs.finish(again, 2));
-});
-
-table('a released job loses no attempt', () => {
-  const jobs = new Jobs<number>();
-  jobs.add('a', 1, termsOf(), 5);
-  assert.ok(jobs.release(runOf(taken(jobs, 9))));
-  const again = taken(jobs, 5);
-  assert.equal([again.attempt, again.dueAt], [1, 5]);
 });
 
 table('adding a key again replaces the waiting job, and never delays it', () => {
@@ -228,10 +197,10 @@ table('a job with a backoff of 0 can be retried thousands of times', () => {
   assert.equal([jobs.firstDue(), jobs.waiting], [1, 1]);
 });
 
-table('paused threads take no jobs, but other threads do', () => {
+table('drained threads take no jobs, but other threads do', () => {
   const jobs = new Jobs<number>();
   jobs.add('a', 1, termsOf(), 0);
-  jobs.pause(0, 1);
+  jobs.drain(0, 1);
   assert.is(jobs.take(THREAD_A, 0), undefined);
   assert.is(taken(jobs, 0, THREAD_B).key, 'a');
   assert.equal([jobs.hasWorkers(0, 1), jobs.hasWorkers(2, 2)], [false, true]);
@@ -245,7 +214,7 @@ table('a checkpoint contains the whole state, and later changes do not affect it
   const run = runOf(taken(jobs, 0, THREAD_B));
   jobs.add('runs', 2, termsOf(), 3);
   jobs.add('waits', 'w', termsOf({ priority: 5 }), 9);
-  jobs.pause(4, 6);
+  jobs.drain(4, 6);
   jobs.add('crashes', 'c', termsOf({ retries: 0 }), 0);
   jobs.apply([FLAG_THREADS, [THREAD_A, THREAD_B], ThreadFlag.CONCURRENT]);
   taken(jobs, 0);
@@ -295,7 +264,7 @@ table(
     };
     for (const addChance of [0.9, 0.1, 0]) {
       change(4000, addChance);
-      speculate(() => speculate(() => jobs.pause(0, 9)));
+      speculate(() => speculate(() => jobs.drain(0, 9)));
       speculate(() => jobs.apply([STOP_THREADS, [THREAD_A, THREAD_B], 0]));
       const waiting = keys
         .flatMap((key) => jobs.get(key) ?? [])

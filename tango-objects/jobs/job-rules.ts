@@ -8,9 +8,8 @@
  */
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { toStored } from '../base/stored-value.ts';
-import { jobToTake, reschedule, rewindStarts } from './clock-rules.ts';
 import { applyFormat1 } from './format-1-rules.ts';
-import { type JobEntry, type JobSpec, NEW_ISOLATION } from './job-entry.ts';
+import { isUnscheduled, type JobEntry, type JobSpec, NEW_ISOLATION } from './job-entry.ts';
 import { retriesLeftOf } from './job-failure.ts';
 import {
   ABANDON,
@@ -18,6 +17,7 @@ import {
   type Complete,
   DELETE,
   type Decisions,
+  DRAIN,
   EXPIRE,
   FLAG_THREADS,
   LATE_ERROR,
@@ -29,7 +29,6 @@ import {
   type NextAt,
   type Operation,
   type OperationOf,
-  PAUSE,
   POSTPONE,
   PROGRESS,
   RECOVER,
@@ -71,8 +70,8 @@ import {
 } from './job-schedule.ts';
 import type { JobTable } from './job-table.ts';
 import { blankTerms, repeats } from './job-terms.ts';
-import { restored, timed, timingAt } from './job-timing.ts';
-import { withLimit, withStart } from './queue-state.ts';
+import { movedBack, restored, timed, timingAt } from './job-timing.ts';
+import { isSameLimit, recentStarts, withLimit, withStart } from './queue-state.ts';
 import { moveStart } from './start-permit.ts';
 
 /** The stored error of an attempt that crashed. crash() also uses it to recognize a second crash in a row. */
@@ -154,8 +153,8 @@ export function applyOperation<T>(table: JobTable<T>, stored: Operation<T>): Job
       return void submit(table, operation, isTimed);
     case LATE_ERROR:
       return void recordLateError(table, operation);
-    case PAUSE:
-      return void table.pause(operation[1], operation[2]);
+    case DRAIN:
+      return void table.drain(operation[1], operation[2]);
     case FLAG_THREADS:
       return void table.addFlag(operation[1], operation[2]);
     case UNFLAG_THREADS:
@@ -427,4 +426,71 @@ function recordLateError<T>(table: JobTable<T>, operation: LateError<T>): void {
   const terms = blankTerms();
   table.setFailed({ ...table.create(key, { data: toStored(data), terms, dueAt }), attempt, error });
   table.limitFailed();
+}
+
+/** A take gives up after it has restored the times of this many jobs. The thread then takes again. */
+const RESTORED_MAX = 256;
+
+/** Applies an operation of job-rescheduler.ts. See job-timing.ts. */
+function reschedule<T>(
+  table: JobTable<T>,
+  [, key, setAt, now, nextAt]: OperationOf<T, typeof RESCHEDULE>,
+): void {
+  const job = table.get(key);
+  if (job?.timing?.setAt !== setAt || job.worker !== undefined) return;
+  if (!isUnscheduled(job)) return table.set(movedBack(job, now, nextAt));
+  const next = followingJob(job, now, nextAt);
+  if (next !== undefined) table.set({ ...table.create(key, next), kept: job.kept });
+}
+
+/** Returns the job that a take assigns. First restores the moved jobs that it finds, which may not be due. */
+function jobToTake<T>(
+  table: JobTable<T>,
+  [code, worker, now]: OperationOf<T, typeof TAKE | typeof TAKE_ISOLATED>,
+): JobEntry<T> | undefined {
+  for (let count = 0; count < RESTORED_MAX; count++) {
+    const key = table.next(worker, now, code === TAKE_ISOLATED);
+    if (key === undefined) break;
+    const job = table.get(key)!;
+    const unmoved = restored(job, now);
+    if (unmoved === job) return job;
+    table.set(unmoved);
+  }
+  return undefined;
+}
+
+function rewindStarts<T>(table: JobTable<T>, now: number): void {
+  const starts = recentStarts(table.queue).map((time) => Math.min(time, now));
+  table.queue = withLimit(table.queue, table.limit, starts);
+}
+
+/** Returns false only if applyOperation() would change nothing. The operation is then not appended. */
+export function hasEffect<T>(table: JobTable<T>, operation: Operation<T>): boolean {
+  switch (operation[0]) {
+    case TAKE:
+    case TAKE_ISOLATED:
+      return table.next(operation[1], operation[2], operation[0] === TAKE_ISOLATED) !== undefined;
+    case COMPLETE:
+    case REJECT:
+    case RELEASE:
+    case ABANDON:
+    case POSTPONE:
+    case PROGRESS:
+      return table.runningJob(runOfOperation(operation)) !== undefined;
+    case SET_RESULT:
+      return awaitingJob(table, runOfOperation(operation)) !== undefined;
+    case LIMIT:
+      return !isSameLimit(table.limit, limitOf(operation));
+    case SET_PAUSED:
+      return table.isPaused !== operation[1];
+    case EXPIRE:
+      return table.firstExpiry() <= operation[1];
+    case RESCHEDULE:
+      return table.get(operation[1])?.timing?.setAt === operation[2];
+    case RUN_NOW:
+    case DELETE:
+      return table.has(operation[1]);
+    default:
+      return true;
+  }
 }

@@ -3,7 +3,7 @@
  * JobSpec of the job itself. Parts marked `?` belong to later formats and are written only when they are set,
  * so a state that an earlier format can express is encoded exactly as that format encodes it.
  *
- *   counters   [added, failures, ...the first and last thread of each paused range]
+ *   counters   [added, failures, ...the first and last thread of each drained range]
  *   flags?     { flags: [thread, its ThreadFlag bits, thread, its bits, …] }
  *   queue?     { queue: [finished, failed, isPaused, concurrency, max, perMs] }
  *   starts?    { starts: [time, …] }, repeated if there are many
@@ -28,7 +28,7 @@ import { isUsed, newQueueState, type QueueState, recentStarts } from './queue-st
 export interface Counters {
   readonly added: number;
   readonly failures: number;
-  readonly paused: ReadonlyMap<number, number>;
+  readonly drained: ReadonlyMap<number, number>;
 }
 
 export type DecodedState<T> =
@@ -62,12 +62,12 @@ const MARK_TYPES = [
 ];
 
 export function* encodeStates<T>(
-  { added, failures, paused }: Counters,
+  { added, failures, drained }: Counters,
   flags: ReadonlyMap<number, number>,
   queue: QueueState,
   jobs: Iterable<JobEntry<T>>,
 ): Iterable<unknown> {
-  yield [added, failures, ...[...paused].flat()];
+  yield [added, failures, ...[...drained].flat()];
   if (flags.size > 0) yield { flags: [...flags].flat() };
   if (isUsed(queue)) yield* encodeQueue(queue);
   for (const job of jobs) yield encodeJob(job);
@@ -89,10 +89,10 @@ export function encodeJob<T>(job: JobEntry<T>): unknown[] {
 export function decodeState<T>(state: unknown): DecodedState<T> {
   if (!Array.isArray(state)) return decodeNamed(state);
   if (typeof state[0] === 'string') return { job: decodeJob<T>(state) };
-  const [added, failures, ...paused] = state;
+  const [added, failures, ...drained] = state;
   if (typeof added !== 'number') throw unknownData('state', `element=[${typeof added}]`);
   if (typeof failures !== 'number') throw unknownData('state', `counter=${typeof failures}`);
-  return { added, failures, paused: decodePairs(paused) };
+  return { added, failures, drained: decodePairs(drained) };
 }
 
 function* encodeQueue(queue: QueueState): Iterable<unknown> {

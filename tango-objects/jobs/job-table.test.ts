@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
-import { hasEffect } from './job-effects.ts';
+import { forReader } from '../base/stored-value.ts';
 import {
   abandonOperation,
   completeOperation,
@@ -23,7 +23,8 @@ import {
   SET_RESULT,
 } from './job-operation.ts';
 import type { JobLimit } from './job-options.ts';
-import { runOf } from './job-rules.ts';
+import { hasEffect, runOf } from './job-rules.ts';
+import { blankTerms } from './job-terms.ts';
 import { Jobs, THREAD } from './testing/table-driver.ts';
 
 const tables = suite('job table');
@@ -120,6 +121,10 @@ function compareWithModel(seed: number): void {
     assert.equal([jobs.waiting + jobs.running, jobs.totals], [model.length, totals]);
     assert.is(jobs.done, totals.finished);
   }
+}
+
+function resultOf(jobs: Jobs, key: string): unknown {
+  return forReader(jobs.get(key)?.kept?.result);
 }
 
 function checkUndo(jobs: Jobs, now: number): void {
@@ -244,15 +249,18 @@ tables('results, progress, limits and the pause survive a checkpoint and an impo
   jobs.apply([SET_PAUSED, true]);
   for (const copy of [jobs.restored(), jobs.imported()]) {
     assert.equal(copy.lines(), jobs.lines());
-    const { state, progress, result } = copy.status('once')!;
-    assert.equal([state, progress, result, copy.isPaused], ['done', null, new Date(5), true]);
+    const { isDone, progress } = copy.get('once')!;
+    assert.equal(
+      [isDone, progress, resultOf(copy, 'once'), copy.isPaused],
+      [true, null, new Date(5), true],
+    );
     copy.apply([SET_PAUSED, false]);
     assert.is(copy.dueAt(THREAD, false), 500);
     assert.not(hasEffect(copy, [EXPIRE, 10]));
     copy.apply([EXPIRE, 11]);
-    assert.equal([copy.has('once'), copy.status('often')?.result], [false, new Date(5)]);
+    assert.equal([copy.has('once'), resultOf(copy, 'often')], [false, new Date(5)]);
     copy.apply([EXPIRE, 21]);
-    assert.equal([copy.size, copy.status('often')?.result], [1, undefined]);
+    assert.equal([copy.size, resultOf(copy, 'often')], [1, undefined]);
   }
 });
 
@@ -263,7 +271,7 @@ tables(
     jobs.add('a', 0, { keepMs: 10 });
     const run = jobs.take(0);
     jobs.apply(finishEarlyOperation(run, 0));
-    assert.equal([jobs.status('a')?.isResultPending, [...jobs.flaggedThreads()]], [true, [THREAD]]);
+    assert.equal([jobs.pendingKeysOf(THREAD), [...jobs.flaggedThreads()]], [['a'], [THREAD]]);
     const endings: [Operation<number>, unknown][] = [
       [[SET_RESULT, ...runOf(run), 7], 7],
       [[LEAVE, THREAD, 0], undefined],
@@ -272,8 +280,8 @@ tables(
     for (const [operation, expected] of endings) {
       const copy = jobs.restored();
       copy.apply(operation);
-      const { isResultPending, result } = copy.status('a')!;
-      assert.equal([isResultPending, result, [...copy.flaggedThreads()]], [false, expected, []]);
+      const { pending, result } = copy.get('a')!.kept!;
+      assert.equal([pending, result, [...copy.flaggedThreads()]], [undefined, expected, []]);
     }
   },
 );
@@ -289,11 +297,25 @@ tables('a result does not expire while it is pending', () => {
     assert.equal([copy.has('early'), copy.has('plain')], [true, false]);
     assert.not(hasEffect(copy, [EXPIRE, 99]));
     copy.apply([SET_RESULT, ...runOf(run), 7]);
-    assert.is(copy.status('early')?.result, 7);
+    assert.is(resultOf(copy, 'early'), 7);
     copy.apply([EXPIRE, 99]);
     assert.is(copy.size, 0);
   }
 });
+
+tables(
+  'an import, and the next failure in a table over the limit, retain the last 1,000 failed jobs',
+  () => {
+    const jobs = new Jobs();
+    const spec = { data: 0, terms: blankTerms(), dueAt: 0 };
+    for (let i = 0; i < 1005; i++) jobs.setFailed(jobs.create(`${i}`, spec));
+    const imported = jobs.imported();
+    assert.equal([imported.failed, imported.has('4'), imported.has('5')], [1000, false, true]);
+    jobs.add('last', 0, { retries: 0 });
+    jobs.apply(rejectOperation(jobs.take(0), 0, 'no', () => 0));
+    assert.equal([jobs.failed, jobs.has('5'), jobs.has('6')], [1000, false, true]);
+  },
+);
 
 tables('many groups do not use up the shared terms', () => {
   const jobs = new Jobs();

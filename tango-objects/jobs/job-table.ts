@@ -8,7 +8,6 @@
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { incarnationOf, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
-import { forReader } from '../base/stored-value.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
 import {
@@ -19,7 +18,6 @@ import {
   type JobState,
   newJob,
   removalTimeOf,
-  stateOf,
 } from './job-entry.ts';
 import { type Run, ThreadFlag } from './job-operation.ts';
 import type { JobLimit } from './job-options.ts';
@@ -31,24 +29,12 @@ import { WaitingJobs } from './waiting-jobs.ts';
 /** How many failed jobs are retained, apart from kept failures and unscheduled cron jobs. */
 export const FAILED_MAX = 1000;
 /** How many drained processes are remembered. Beyond that, the oldest is forgotten and may take jobs. */
-const PAUSES_MAX = 256;
+const DRAINED_MAX = 256;
 /**
  * The maximum number of flagged threads. Beyond it, the oldest are forgotten. A limit is needed because a
  * dead thread's flags are removed only while some thread has the object open.
  */
 const FLAGGED_MAX = 4096;
-
-/** A job as a reader sees it. */
-export interface JobTableStatus {
-  readonly state: JobState;
-  readonly attempt: number;
-  readonly dueAt: number;
-  readonly progress: unknown;
-  readonly result: unknown;
-  readonly error: string | undefined;
-  /** True if the job was finished early, and its function has not returned yet. */
-  readonly isResultPending: boolean;
-}
 
 export class JobTable<T> {
   queue = newQueueState();
@@ -76,8 +62,8 @@ export class JobTable<T> {
   #added = 0;
   #failures = 0;
   /** For each drained process, the range of its threads, which take no more jobs. Maps first to last. */
-  #paused: ReadonlyMap<number, number> = new Map();
-  /** The ThreadFlag bits of each thread. Like #paused, it is replaced on change, so it is cheap to save. */
+  #drained: ReadonlyMap<number, number> = new Map();
+  /** The ThreadFlag bits of each thread. Like #drained, it is replaced on change, so it is cheap to save. */
   #flags: ReadonlyMap<number, number> = new Map();
   /** The undo log: the entry that each speculative change has replaced. Undefined outside tryOut(). */
   #undoLog: { readonly key: string; readonly before: JobEntry<T> | undefined }[] | undefined;
@@ -125,15 +111,6 @@ export class JobTable<T> {
 
   get totals(): JobTotals {
     return { finished: this.queue.finished, failed: this.queue.failed };
-  }
-
-  status(key: string): JobTableStatus | undefined {
-    const job = this.get(key);
-    if (job === undefined) return undefined;
-    const { attempt, dueAt, error, kept } = job;
-    const [progress, result] = [forReader(job.progress), forReader(kept?.result)];
-    const isResultPending = kept?.pending !== undefined;
-    return { state: stateOf(job), attempt, dueAt, progress, result, error, isResultPending };
   }
 
   get(key: string): JobEntry<T> | undefined {
@@ -226,9 +203,9 @@ export class JobTable<T> {
   }
 
   /** Stops the threads from `first` to `last`, inclusive, from taking jobs. */
-  pause(first: number, last: number): void {
-    const others = [...this.#paused].filter(([start]) => start !== first);
-    this.#paused = new Map([...others, [first, last] as const].slice(-PAUSES_MAX));
+  drain(first: number, last: number): void {
+    const others = [...this.#drained].filter(([start]) => start !== first);
+    this.#drained = new Map([...others, [first, last] as const].slice(-DRAINED_MAX));
   }
 
   /** The threads that have flags or owe a result. The exit of such a thread has to be recorded. */
@@ -304,7 +281,7 @@ export class JobTable<T> {
     const { length } = replaced;
     const added = this.#added;
     const failures = this.#failures;
-    const paused = this.#paused;
+    const drained = this.#drained;
     const flags = this.#flags;
     const { queue } = this;
     return nestable(() => {
@@ -316,7 +293,7 @@ export class JobTable<T> {
       this.#undoLog = outerUndoLog;
       this.#added = added;
       this.#failures = failures;
-      this.#paused = paused;
+      this.#drained = drained;
       this.#flags = flags;
       this.queue = queue;
     });
@@ -324,7 +301,7 @@ export class JobTable<T> {
 
   /** The elements of a checkpoint of the current state. Later changes do not affect them. */
   states(): Iterable<unknown> {
-    const counters = { added: this.#added, failures: this.#failures, paused: this.#paused };
+    const counters = { added: this.#added, failures: this.#failures, drained: this.#drained };
     return encodeStates(counters, this.#flags, this.queue, this.#jobs.frozen());
   }
 
@@ -338,7 +315,7 @@ export class JobTable<T> {
     else {
       this.#added = state.added;
       this.#failures = state.failures;
-      this.#paused = state.paused;
+      this.#drained = state.drained;
     }
   }
 
@@ -353,7 +330,7 @@ export class JobTable<T> {
         if (other !== thread && isSameProcess(thread, other)) return false;
       }
     }
-    for (const [first, last] of this.#paused) if (thread >= first && thread <= last) return false;
+    for (const [first, last] of this.#drained) if (thread >= first && thread <= last) return false;
     return !this.hasFlag(thread, ThreadFlag.STOPPED);
   }
 

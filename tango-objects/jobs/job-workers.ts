@@ -8,7 +8,7 @@ import { whenAborted } from '../../runtime/log/abort.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
 import type { Attempt, JobHandler } from './job-attempt.ts';
 import type { JobRescheduler } from './job-rescheduler.ts';
-import { codeOf, isPermanent, pauseBeforeRetry } from './job-retries.ts';
+import { codeOf, delayAfterError, isPermanent } from './job-retries.ts';
 import type { JobsContext } from './jobs-context.ts';
 import type { RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
@@ -51,7 +51,7 @@ export class JobWorkers<T> {
         if (codeOf(error) === 'ERR_DISK_FAILED') throw error;
         if (signal.aborted || codeOf(error) === 'ERR_CLOSED') return;
         if (isPermanent(error)) throw error;
-        await pauseBeforeRetry(signal);
+        await delayAfterError(signal);
       }
     }
   }

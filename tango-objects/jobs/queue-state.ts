@@ -12,13 +12,14 @@ export interface QueueState extends JobTotals {
   readonly limit: JobLimit;
   /**
    * The times that count against the rate limit, at most `limit.max`, in the order in which they were
-   * recorded. They are split into chunks, so that a change copies only one chunk.
+   * recorded. They are split into slabs, so that a take copies only one slab and stays as cheap as
+   * docs/guides/jobs.md promises.
    */
   readonly starts: readonly (readonly number[])[];
   readonly startCount: number;
 }
 
-const CHUNK_LENGTH_MAX = 256;
+const SLAB_LENGTH_MAX = 256;
 
 export function newQueueState(): QueueState {
   const limit = { concurrency: undefined, max: undefined, perMs: undefined };
@@ -56,24 +57,24 @@ export function withStart(state: QueueState, time: number): QueueState {
   if (max === undefined) return state;
   const { starts, startCount } = state.startCount < max ? state : withoutStartAt(state, 0, 0);
   const last = starts.at(-1);
-  const fits = last !== undefined && last.length < CHUNK_LENGTH_MAX;
-  const chunks = fits ? starts.with(-1, [...last, time]) : [...starts, [time]];
-  return { ...state, starts: chunks, startCount: startCount + 1 };
+  const fits = last !== undefined && last.length < SLAB_LENGTH_MAX;
+  const slabs = fits ? starts.with(-1, [...last, time]) : [...starts, [time]];
+  return { ...state, starts: slabs, startCount: startCount + 1 };
 }
 
 /** Appends the start times of a checkpoint or an export. */
 export function withSavedStarts(state: QueueState, times: readonly number[]): QueueState {
   const starts = [...state.starts];
-  for (let i = 0; i < times.length; i += CHUNK_LENGTH_MAX) {
-    starts.push(times.slice(i, i + CHUNK_LENGTH_MAX));
+  for (let i = 0; i < times.length; i += SLAB_LENGTH_MAX) {
+    starts.push(times.slice(i, i + SLAB_LENGTH_MAX));
   }
   return { ...state, starts, startCount: state.startCount + times.length };
 }
 
 /** Stops counting one start with this time. Returns the same state if no such start counts any more. */
 export function withoutStart(state: QueueState, time: number): QueueState {
-  const chunk = state.starts.findLastIndex((times) => times.includes(time));
-  return chunk < 0 ? state : withoutStartAt(state, chunk, state.starts[chunk].lastIndexOf(time));
+  const slab = state.starts.findLastIndex((times) => times.includes(time));
+  return slab < 0 ? state : withoutStartAt(state, slab, state.starts[slab].lastIndexOf(time));
 }
 
 /**
@@ -100,9 +101,8 @@ export function withLimit(
   return withSavedStarts({ ...state, limit, starts: [], startCount: 0 }, counted);
 }
 
-function withoutStartAt(state: QueueState, chunk: number, index: number): QueueState {
-  const rest = state.starts[chunk].toSpliced(index, 1);
-  const starts =
-    rest.length > 0 ? state.starts.with(chunk, rest) : state.starts.toSpliced(chunk, 1);
+function withoutStartAt(state: QueueState, slab: number, index: number): QueueState {
+  const rest = state.starts[slab].toSpliced(index, 1);
+  const starts = rest.length > 0 ? state.starts.with(slab, rest) : state.starts.toSpliced(slab, 1);
   return { ...state, starts, startCount: state.startCount - 1 };
 }

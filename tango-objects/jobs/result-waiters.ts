@@ -5,6 +5,7 @@
 import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { unlessAborted } from '../../runtime/log/abort.ts';
+import { PlaybackWaiters } from '../base/playback-waiters.ts';
 import { forReader } from '../base/stored-value.ts';
 import type { Outcome } from './job-attempt.ts';
 import { hasBegun } from './job-entry.ts';
@@ -18,12 +19,22 @@ interface Waiter {
   settle(outcome: Outcome): void;
 }
 
-export class ResultWaiters<T> {
+const NO_RESULT = {
+  ERR_NO_JOB: ['there is no such job', 'it was never added, was deleted, or its keepMs has passed'],
+  ERR_INVALID_ARGUMENT: ['the job has no result to wait for', 'add it with keepMs'],
+};
+
+export class ResultWaiters<T> extends PlaybackWaiters {
   readonly #context: JobsContext<T>;
   readonly #waiters = new Map<string, Set<Waiter>>();
-  #isFollowing = false;
 
   constructor(context: JobsContext<T>) {
+    super((check) =>
+      context.until(() => {
+        context.refresh();
+        return check();
+      }),
+    );
     this.#context = context;
   }
 
@@ -36,7 +47,7 @@ export class ResultWaiters<T> {
     });
     try {
       await until(() => this.#add(waiter), signal);
-      this.#follow();
+      if (this.hasWaiters()) this.play();
       if (signal?.aborted) throw abortedError(signal);
       const outcome = await unlessAborted(settled, signal);
       if ('error' in outcome && outcome.error instanceof TangoError) throw outcome.error;
@@ -71,26 +82,11 @@ export class ResultWaiters<T> {
   /** Returns undefined if the call has to wait. */
   #outcomeOf({ key, run }: Waiter): Outcome | undefined {
     const job = this.#context.table().get(key);
-    if (job === undefined) {
-      return {
-        error: this.#noResult(
-          'ERR_NO_JOB',
-          key,
-          'there is no such job: it was never added, or was removed',
-        ),
-      };
-    }
+    if (job === undefined) return this.#noResult('ERR_NO_JOB', key);
     const isOver = job.failure !== undefined || job.isDone === true;
     if (!isOver) {
-      if ((job.next ?? job).terms.keepMs === undefined) {
-        return {
-          error: this.#noResult(
-            'ERR_INVALID_ARGUMENT',
-            key,
-            'the job has no result to wait for; add it with keepMs',
-          ),
-        };
-      }
+      if ((job.next ?? job).terms.keepMs === undefined)
+        return this.#noResult('ERR_INVALID_ARGUMENT', key);
       const isActive = hasBegun(job) || job.dueAt <= this.#context.now();
       if (!repeats(job.terms) || (isActive && job.number === run)) return undefined;
     }
@@ -103,34 +99,20 @@ export class ResultWaiters<T> {
     return { value: forReader(job.kept.result) };
   }
 
-  #noResult(code: TangoError['code'], key: string, why: string): TangoError {
-    const object = this.#context.name();
-    return new TangoError(code, `${why}: key=${JSON.stringify(key)}`, {
-      object,
-      key,
-    });
+  #noResult(code: keyof typeof NO_RESULT, key: string): Outcome {
+    const [problem, remedy] = NO_RESULT[code];
+    const text = `${problem}: key=${JSON.stringify(key)}; ${remedy}`;
+    return { error: new TangoError(code, text, { object: this.#context.name(), key }) };
   }
 
-  /** Plays the log, and keeps the thread alive, for as long as any call waits. */
-  #follow(): void {
-    if (this.#isFollowing || this.#waiters.size === 0) return;
-    this.#isFollowing = true;
-    let hasEnded = false;
-    const isIdle = (): true | undefined => {
-      this.#context.refresh();
-      if (this.#waiters.size > 0) return undefined;
-      this.#isFollowing = false;
-      hasEnded = true;
-      return true;
-    };
-    this.#context.until(isIdle).catch((error: unknown) => {
-      // After the end, a new call may have started another loop.
-      if (hasEnded) return;
-      this.#isFollowing = false;
-      for (const waiters of this.#waiters.values()) {
-        for (const waiter of waiters) this.#settle(waiter, { error });
-      }
-    });
+  protected hasWaiters(): boolean {
+    return this.#waiters.size > 0;
+  }
+
+  protected fail(error: unknown): void {
+    for (const waiters of this.#waiters.values()) {
+      for (const waiter of waiters) this.#settle(waiter, { error });
+    }
   }
 
   #settle(waiter: Waiter, outcome: Outcome | undefined): void {

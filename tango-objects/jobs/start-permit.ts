@@ -13,7 +13,7 @@
  * handler that blocks or kills its thread does not delay other threads.
  */
 import { MOVE_START, type MoveStart } from './job-operation.ts';
-import { isPermanent, pauseBeforeRetry } from './job-retries.ts';
+import { delayAfterError, isPermanent } from './job-retries.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobsContext } from './jobs-context.ts';
 import { rateOpensAt, withMovedStart, withoutStart } from './queue-state.ts';
@@ -68,7 +68,7 @@ export class StartPermit<T> {
       await timedWait(context, () => isCancelled() || opensAt() <= context.now(), opensAt());
     } catch (error) {
       if (isPermanent(error)) throw error;
-      await pauseBeforeRetry();
+      await delayAfterError();
     }
   }
 

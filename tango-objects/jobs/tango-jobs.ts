@@ -14,6 +14,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
+import type { Sweepable } from '../../runtime/objects/base/object-time.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject, slicesOf } from '../../runtime/objects/base/sliced-object.ts';
 import {
@@ -41,33 +42,39 @@ import {
 import { forReader } from '../base/stored-value.ts';
 import type { Job } from './job.ts';
 import { describeJobs } from './job-change.ts';
+import { checkUnambiguous } from './job-cron.ts';
+import { stateOf } from './job-entry.ts';
+import { jobsGrowth, outcomeOf, shortened } from './job-growth.ts';
 import {
+  ABANDON,
+  COMPLETE,
   conflictKeyOfJob,
   conflictKeysOf,
-  EXPIRY_CONFLICT_KEY,
-  TAKE_CONFLICT_KEY,
-} from './job-conflicts.ts';
-import { hasEffect } from './job-effects.ts';
-import { jobsGrowth } from './job-growth.ts';
-import { type JobObservers, notifyObservers } from './job-observers.ts';
-import {
   DELETE,
   EXPIRE,
+  EXPIRY_CONFLICT_KEY,
+  FLAG_THREADS,
+  LEAVE,
   limitOperation,
   type Operation,
+  POSTPONE,
+  RECOVER,
+  REJECT,
   RUN_NOW,
+  readOperation,
   SET_PAUSED,
+  STOP_THREADS,
+  type Submit,
+  submitOperation,
   TAKE,
+  TAKE_CONFLICT_KEY,
   TAKE_ISOLATED,
 } from './job-operation.ts';
-import { checkKey, checkLimit, type JobLimit, type JobOptions } from './job-options.ts';
-import { outcomeOf, shortened } from './job-overflow.ts';
+import { checkJob, checkKey, checkLimit, type JobLimit, type JobOptions } from './job-options.ts';
 import { drainProcess, knownThreads, recoverThread } from './job-recovery.ts';
 import { JobRescheduler } from './job-rescheduler.ts';
-import { applyOperation, type JobResult } from './job-rules.ts';
+import { applyOperation, hasEffect, type JobResult, runOfOperation } from './job-rules.ts';
 import { scheduleOf } from './job-schedule.ts';
-import { JobSubmissions } from './job-submissions.ts';
-import { JobSweeper } from './job-sweeper.ts';
 import { JobTable } from './job-table.ts';
 import type { JobInfo, JobStats, JobStatus, WorkOptions } from './job-types.ts';
 import { JobWorkers } from './job-workers.ts';
@@ -115,13 +122,14 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   readonly #binding: ObjectBinding;
   readonly #sessions: Sessions | undefined;
   readonly #context: JobsContext<T>;
-  readonly #submissions: JobSubmissions<T>;
   readonly #running: RunningJobs<T>;
   readonly #workers: JobWorkers<T>;
   readonly #results: ResultWaiters<T>;
   readonly #sweeper: JobSweeper<T>;
-  readonly #observers: JobObservers<T>;
   #table = new JobTable<T>();
+  #generatedKeys = 0;
+  /** Contains the time and the thread, so that generated keys stay unique even in a copy of the store. */
+  #keyPrefix = '';
 
   /** @internal Use `tango.jobs`. */
   constructor(binding: ObjectBinding) {
@@ -145,18 +153,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
       until: (read, signal) => this.until(read, signal),
       durably: (call) => binding.withDurability('commit', call),
     };
-    this.#submissions = new JobSubmissions(this.#context);
     this.#running = new RunningJobs(this.#context);
     const rescheduler = new JobRescheduler(this.#context, this.#running.clock);
     this.#workers = new JobWorkers(this.#context, this.#running, rescheduler);
     this.#results = new ResultWaiters(this.#context);
     this.#sweeper = new JobSweeper(this.#context, binding, this);
-    this.#observers = {
-      running: this.#running,
-      results: this.#results,
-      sweeper: this.#sweeper,
-      watchThreads: () => this.#sessions?.watch(this),
-    };
   }
 
   /**
@@ -196,7 +197,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    */
   addSync(data: T, options: JobOptions = {}): string {
     if (hasSurplus(arguments, 2)) throw surplusError('addSync', arguments, 2);
-    const operation = this.#submissions.operationOf(data, options);
+    const operation = this.#submitOperation(data, options);
     this.writeSync(operation, [conflictKeyOfJob(operation[1])]);
     return operation[1];
   }
@@ -258,11 +259,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     if (hasSurplus(arguments, 1)) throw surplusError('get', arguments, 1);
     checkKey(key);
     this.ready();
-    const status = this.#table.status(key);
-    if (status === undefined) return undefined;
-    const { state, attempt, dueAt, progress, result, error } = status;
-    const schedule = scheduleOf(this.#table.get(key)!.terms);
-    return { state, attempt, dueAt, progress, result, error, ...schedule };
+    const job = this.#table.get(key);
+    if (job === undefined) return undefined;
+    const { attempt, dueAt, error, kept, terms } = job;
+    const [progress, result] = [forReader(job.progress), forReader(kept?.result)];
+    return { state: stateOf(job), attempt, dueAt, progress, result, error, ...scheduleOf(terms) };
   }
 
   /**
@@ -500,7 +501,7 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   protected apply(stored: Operation<T>, { position }: ApplyContext): JobResult<T> {
     const result = applyOperation(this.#table, stored);
-    if (position !== SPECULATIVE_POSITION) notifyObservers(this.#observers, stored, result);
+    if (position !== SPECULATIVE_POSITION) this.#notify(readOperation<T>(stored), result);
     return result;
   }
 
@@ -548,8 +549,59 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     return this.#table.tryOut();
   }
 
+  /** Notifies the parts of this thread that an operation may concern, AFTER the table has changed. */
+  #notify(operation: Operation<T>, result: JobResult<T>): void {
+    const [code, subject] = operation;
+    switch (code) {
+      case COMPLETE:
+      case ABANDON:
+      case POSTPONE:
+        if (result) this.#running.ended(runOfOperation(operation), code);
+        this.#sweeper.watch();
+        break;
+      case REJECT:
+        this.#sweeper.watch();
+        break;
+      case DELETE:
+        this.#running.checkSoon([subject]);
+        break;
+      case RECOVER:
+        this.#running.checkSoon(operation[3]);
+        this.#sweeper.watch();
+        this.#results.check();
+        break;
+      case STOP_THREADS:
+        this.#running.checkSoon();
+        this.#sessions?.watch(this);
+        this.#results.check();
+        break;
+      case LEAVE:
+      case EXPIRE:
+        this.#results.check();
+        break;
+      case TAKE:
+      case TAKE_ISOLATED:
+      case FLAG_THREADS:
+        // The sessions must report the death of a thread that has jobs or flags here.
+        this.#sessions?.watch(this);
+    }
+    if (typeof subject === 'string') this.#results.check(subject);
+  }
+
+  /** Returns the operation that adds a job. Throws ERR_INVALID_ARGUMENT if an option is invalid. */
+  #submitOperation(data: T, options: JobOptions): Submit<T> {
+    const checked = checkJob(options);
+    checkUnambiguous(checked.timeZone);
+    return submitOperation(checked.key ?? this.#newKey(), data, Date.now(), checked);
+  }
+
+  #newKey(): string {
+    this.#keyPrefix ||= `${Date.now().toString(36)}.${this.#context.thread}`;
+    return `${this.#keyPrefix}.${++this.#generatedKeys}`;
+  }
+
   async #add(data: T, options: JobOptions): Promise<string> {
-    const operation = this.#submissions.operationOf(data, options);
+    const operation = this.#submitOperation(data, options);
     await this.write(operation, [conflictKeyOfJob(operation[1])]);
     return operation[1];
   }
@@ -598,5 +650,51 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 }
 
 function readOnlyError(object: string): TangoError {
-  return new TangoError('ERR_UNSUPPORTED', `this view is read-only: object=${object}`, { object });
+  const text = `this view is read-only: object=${object}; open the queue with tango.jobs() instead`;
+  return new TangoError('ERR_UNSUPPORTED', text, { object });
+}
+
+/**
+ * Removes the results whose `keepMs` has passed. Every thread that has the object open sweeps, using the
+ * timer that also expires map entries. A result stays visible until the EXPIRE is in the log, so all views
+ * agree regardless of their clocks.
+ */
+class JobSweeper<T> implements Sweepable {
+  readonly id: Sweepable['id'];
+  readonly object: unknown;
+  readonly #context: JobsContext<T>;
+  readonly #time: ObjectBinding['time'];
+  #isWatched = false;
+
+  constructor(context: JobsContext<T>, binding: ObjectBinding, object: unknown) {
+    this.id = binding.id;
+    this.object = object;
+    this.#context = context;
+    this.#time = binding.time;
+  }
+
+  /** Registers with the thread's sweep timer if a result is retained. May be called from apply(). */
+  watch(): void {
+    if (!this.#isWatched && this.keepsWatch()) this.#time?.watch(this);
+  }
+
+  keepsWatch(): boolean {
+    this.#isWatched = this.#context.table().firstExpiry() < Number.POSITIVE_INFINITY;
+    return this.#isWatched;
+  }
+
+  async sweep(): Promise<boolean> {
+    const { table, refresh, changeSync } = this.#context;
+    const now = this.#context.now();
+    const isDue = (): boolean => table().firstExpiry() <= now;
+    if (!isDue()) return false;
+    // If several threads sweep at once, their transactions conflict, and only one of them commits.
+    const expire = (): void => {
+      refresh(EXPIRY_CONFLICT_KEY);
+      if (isDue()) changeSync([EXPIRE, now]);
+    };
+    const error = await new Promise((ended) => this.#time?.inBackground(expire, ended));
+    if (error !== undefined) throw error;
+    return isDue();
+  }
 }

@@ -3,9 +3,9 @@
  * a take never reads, so a take costs O(log n) however many groups there are. The indexes depend only on
  * the entries, so they are neither saved nor undone separately.
  */
-import { type JobEntries, type JobEntry, stateOf } from './job-entry.ts';
-import { JobGroup } from './job-group.ts';
-import { JobQueue } from './job-queue.ts';
+import { hasBegun, type JobEntries, type JobEntry, stateOf } from './job-entry.ts';
+import { JobQueue, type Queued } from './job-queue.ts';
+import { repeats } from './job-terms.ts';
 
 export class WaitingJobs<T> {
   readonly #jobs: JobEntries<T>;
@@ -147,4 +147,75 @@ function* merge<T>(
   }
   if (other !== undefined) yield other;
   yield* others;
+}
+
+/** The ranks of the jobs in a group, as priorities of a JobQueue. Equal ranks are in job number order. */
+const RUNNING = { priority: 2 };
+const BEGUN = { priority: 1 };
+const ORDERED = { priority: 0 };
+
+/**
+ * The waiting and running jobs of one group. Finding the group's next job costs O(log n) for each different
+ * priority among its repeating jobs.
+ */
+class JobGroup {
+  /** The keys of the jobs that a take can find. WaitingJobs sets it to the result of candidates(). */
+  offered: readonly string[] = [];
+  readonly #numberOf: (key: string) => number;
+  /** All jobs except the repeating jobs that are between two runs. */
+  readonly #ranked: JobQueue;
+  /** The ordinary and the isolated repeating jobs that are between two runs. Created on first use. */
+  #repeating: JobQueue | undefined;
+  #repeatingIsolated: JobQueue | undefined;
+
+  constructor(numberOf: (key: string) => number) {
+    this.#numberOf = numberOf;
+    this.#ranked = new JobQueue(numberOf);
+  }
+
+  get size(): number {
+    return this.#ranked.size + (this.#repeating?.size ?? 0) + (this.#repeatingIsolated?.size ?? 0);
+  }
+
+  add(job: JobEntry<unknown>): void {
+    if (isBetweenRuns(job)) this.#repeatingQueueOf(job).add(job);
+    else this.#ranked.add(rankedOf(job));
+  }
+
+  delete(job: JobEntry<unknown>): void {
+    if (isBetweenRuns(job)) this.#repeatingQueueOf(job).delete(job);
+    else this.#ranked.delete(rankedOf(job));
+  }
+
+  /**
+   * Returns the keys of the jobs that may be the group's next job, depending on the time: none while a job
+   * runs, else the job that has begun, else the oldest one-off job and the foremost repeating jobs.
+   */
+  candidates(): string[] {
+    const rank = this.#ranked.topPriority;
+    if (rank === RUNNING.priority) return [];
+    const keys = rank === undefined ? [] : [this.#ranked.next(Number.POSITIVE_INFINITY)!];
+    if (rank === BEGUN.priority) return keys;
+    this.#repeating?.addContenders(keys);
+    this.#repeatingIsolated?.addContenders(keys);
+    return keys;
+  }
+
+  #repeatingQueueOf({ isolation }: JobEntry<unknown>): JobQueue {
+    if (isolation === undefined) return (this.#repeating ??= new JobQueue(this.#numberOf));
+    return (this.#repeatingIsolated ??= new JobQueue(this.#numberOf));
+  }
+}
+
+function isBetweenRuns(job: JobEntry<unknown>): boolean {
+  return job.worker === undefined && !hasBegun(job) && repeats(job.terms);
+}
+
+function rankOf(job: JobEntry<unknown>): Queued['terms'] {
+  if (job.worker !== undefined) return RUNNING;
+  return hasBegun(job) ? BEGUN : ORDERED;
+}
+
+function rankedOf(job: JobEntry<unknown>): Queued {
+  return { key: job.key, number: job.number, dueAt: job.number, terms: rankOf(job) };
 }

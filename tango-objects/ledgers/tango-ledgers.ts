@@ -41,13 +41,6 @@ import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
-import {
-  type EntryLocation,
-  type Ledger,
-  locationsOf,
-  type SavedElement,
-  savedElementsOf,
-} from './ledger-state.ts';
 
 /** Operation codes, as stored in the log. */
 const CREATE = 0;
@@ -90,7 +83,10 @@ export interface LedgerEntriesOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** All empty ledgers share this tree. Its generation matches no view, so it is never modified. */
+/**
+ * All empty ledgers share this tree: `tangolog bench structures`, row "empty ledgers, memory". Its
+ * generation matches no view, so it is never modified.
+ */
 const EMPTY = { entries: new CountedTree<ApplyContext>(), generation: -1 };
 
 /**
@@ -467,11 +463,56 @@ function bytesOf(operation: Operation): Uint8Array {
   if (operation[0] === APPEND || operation[0] === RELOCATE) return operation[3];
   throw new TangoError(
     'ERR_CORRUPT',
-    'the log has no ledger entry at the location that the ledger refers to',
+    'the log has no ledger entry at the location that the ledger refers to; restore a backup',
   );
 }
 
 function sealedError(object: string, ledger: number): TangoError {
-  const text = `the ledger is sealed, or another thread is its writer: ledger=${ledger}`;
+  const text = `the ledger is sealed, or another thread is its writer: ledger=${ledger}; create a new ledger`;
   return new TangoError('ERR_SEALED', text, { object, key: ledger });
+}
+
+/** A ledger as a view stores it. */
+interface Ledger {
+  /**
+   * The incarnation (ReplicatedObject.writer) of the thread that may append, or undefined if the ledger is
+   * sealed.
+   */
+  readonly writer: number | undefined;
+  /** The location of each entry in the log. */
+  readonly entries: CountedTree<ApplyContext>;
+  /** `entries` may be modified in place only while this equals the view's #generation. */
+  readonly generation: number;
+}
+
+/** A checkpoint element: a ledger, or the location of one of its entries. The entries follow their ledger. */
+type SavedElement =
+  | readonly [ledger: number, writer: number | undefined]
+  | readonly [ledger: number, position: number, index: number, update: number, from: number];
+
+/** An entry's location in the log, with the ledger and entry numbers that relocation() needs. */
+interface EntryLocation extends ApplyContext {
+  readonly ledger: number;
+  readonly entry: number;
+}
+
+function* savedElementsOf(ledgers: Iterable<[number, Ledger]>): Iterable<SavedElement> {
+  for (const [ledger, { writer, entries }] of ledgers) {
+    yield [ledger, writer];
+    for (const at of entries.values()) yield [ledger, at.position, at.index, at.update, at.from];
+  }
+}
+
+/**
+ * Yields the location of every entry. It also yields undefined after each ledger, so that the caller can
+ * pause during a long run of empty ledgers (see FrozenState.references).
+ */
+function* locationsOf(ledgers: Iterable<[number, Ledger]>): Iterable<EntryLocation | undefined> {
+  for (const [ledger, { entries }] of ledgers) {
+    let entry = 0;
+    for (const { position, index, update, from } of entries.values()) {
+      yield { position, index, update, from, ledger, entry: entry++ };
+    }
+    yield undefined;
+  }
 }

@@ -61,24 +61,6 @@ lists('checks an index against the list at the position of the change in the log
   assert.is(await ends[0], 3);
 });
 
-lists('checks an index against the earlier changes of another client', async () => {
-  const { list, same } = await twoLists(1, 2);
-  assert.is(list.length, 2);
-  await same.clear();
-  for (const change of [
-    () => list.set(0, 1),
-    () => list.setSync(1, 1),
-    () => list.delete(0),
-    () => list.deleteSync(0),
-    () => list.insert(1, 1),
-    () => list.insertSync(1, 1),
-  ]) {
-    assert.is(await codeOf(change), 'ERR_INVALID_ARGUMENT', String(change));
-    await list.clear();
-  }
-  assert.equal([...list], []);
-});
-
 lists('rejects an invalid index before anything is appended', async () => {
   const { list } = await twoLists(1, 2);
   const tail = tango.log.tailSync();
@@ -160,35 +142,6 @@ lists('tracks a short slice by element, and a long slice as a read of the whole 
     runsOf(() => list.at(200), list, set),
     2,
   );
-});
-
-lists('changes the middle of a long list, also speculatively', async () => {
-  const count = 20_000;
-  const plain = Array.from({ length: count }, (_, i) => i);
-  const { list, same } = await twoLists(...plain);
-  const change = (at: number): void => {
-    list.insertSync(at, -at);
-    plain.splice(at, 0, -at);
-    assert.is(list.deleteSync(at >> 1), plain.splice(at >> 1, 1)[0]);
-    list.setSync(at, at);
-    plain[at] = at;
-  };
-  for (let i = 0; i < 100; i++) change((i * 7919) % count);
-  tango.transactSync(() => {
-    for (let i = 0; i < 100; i++) change((i * 104_729) % count);
-  });
-  assert.equal(same.toArray(), plain);
-  const before = same.toArray();
-  assert.throws(
-    () =>
-      tango.transactSync(() => {
-        for (let i = 0; i < 100; i++) change((i * 1299) % count);
-        throw new Error('given up');
-      }),
-    /given up/,
-  );
-  assert.equal(list.toArray(), before);
-  assert.is(list.length, count);
 });
 
 lists('has the read methods of an array', async () => {

@@ -56,11 +56,12 @@ const END = 'end';
 
 /**
  * The most elements of one slice() that a transaction records as separate conflict keys. A longer slice
- * counts as a read of the whole list, because a commit record lists every key that was read.
+ * counts as a read of the whole list, because a commit record lists every key that was read
+ * (docs/guides/objects.md).
  */
 const SLICE_KEYS_MAX = 64;
 
-/** The number of elements that a search or an iterator fetches from the tree at a time. */
+/** The elements that a search or an iterator fetches at a time: `tangolog bench structures`, row "list". */
 const READ_BATCH_SIZE = 128;
 
 /**
@@ -104,8 +105,6 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   #elements = new CountedTree<Stored<T>>();
   /** The list's length before the running transaction first changed it, or Infinity if it has not. */
   #speculativeFrom = Number.POSITIVE_INFINITY;
-  /** The number of iterators created so far. tryOut() uses it to detect new iterators. */
-  #iterators = 0;
 
   /** @internal Use `tango.list`. */
   constructor(binding: ObjectBinding) {
@@ -363,12 +362,11 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   protected override tryOut(): Undo {
     const elements = this.#elements;
     const outerFrom = this.#speculativeFrom;
-    const iterators = this.#iterators;
     this.#elements = elements.fork();
     if (outerFrom === Number.POSITIVE_INFINITY) this.#speculativeFrom = elements.length;
     return nestable(() => {
-      // An iterator created during speculation shares nodes with the old tree too, so fork that tree.
-      this.#elements = this.#iterators === iterators ? elements : elements.fork();
+      // Fork the old tree, because an iterator created during speculation shares its nodes.
+      this.#elements = elements.fork();
       this.#speculativeFrom = outerFrom;
     });
   }
@@ -377,7 +375,6 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     this.ready();
     const elements = this.#elements;
     this.#elements = elements.fork();
-    this.#iterators++;
     let batch: Stored<T>[] = [];
     let index = 0;
     return new LazyIterator<E>(() => {

@@ -302,15 +302,9 @@ export class LockQueues {
   }
 }
 
-/** Caches the last key. A request is looked up several times in a row, and V8 would hash each new string. */
-let lastKey = { session: 0, number: 0, key: '0 0' };
-
 /** Returns a key that identifies a request across all threads. */
 function keyOf({ session, number }: Request): string {
-  if (session !== lastKey.session || number !== lastKey.number) {
-    lastKey = { session, number, key: `${session} ${number}` };
-  }
-  return lastKey.key;
+  return `${session} ${number}`;
 }
 
 function* savedRequests(

@@ -9,7 +9,9 @@
 
 import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
+import { unlessAborted } from '../../runtime/log/abort.ts';
 import type { Durability } from '../../runtime/log/durability.ts';
+import { beginWait } from '../../runtime/log/endless-waits.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -26,9 +28,9 @@ import {
 } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { EndedSessions } from '../base/ended-sessions.ts';
+import { PlaybackWaiters } from '../base/playback-waiters.ts';
 import { LockHold, type LockHolder } from './lock-hold.ts';
 import { type Holder, LockQueues, type Request } from './lock-queues.ts';
-import { LockWaiters } from './lock-waiters.ts';
 
 /**
  * Operation codes, as stored in the log. REQUEST joins a lock's queue, and TRY joins it only if the lock is
@@ -292,14 +294,14 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return this.#queues.tryOut();
   }
 
-  /** Appends a request's operation. `term` is the session generation, by default the current one. */
-  #send<R>(kind: RequestKind, request: OwnRequest, term?: number): Promise<R> {
-    const change = () => this.change<R>(operationOf(kind, request), [request.lock], term);
+  /** Appends a request's operation. The default is the session's current generation. */
+  #send<R>(kind: RequestKind, request: OwnRequest, generation?: number): Promise<R> {
+    const change = () => this.change<R>(operationOf(kind, request), [request.lock], generation);
     return this.#binding.withDurability(request.durability, change);
   }
 
-  #sendSync<R>(kind: RequestKind, request: OwnRequest, term?: number): R {
-    const change = () => this.changeSync<R>(operationOf(kind, request), [request.lock], term);
+  #sendSync<R>(kind: RequestKind, request: OwnRequest, generation?: number): R {
+    const change = () => this.changeSync<R>(operationOf(kind, request), [request.lock], generation);
     return this.#binding.withDurability(request.durability, change);
   }
 
@@ -423,4 +425,52 @@ function permitsError({ lock, permits }: Request, inUse: number | undefined): Ta
     `the lock is in use with a different number of permits: ${values}; ` +
     'pass the same permits to every tango.lock() call for this name';
   return new TangoError('ERR_INVALID_ARGUMENT', text);
+}
+
+interface Waiter {
+  readonly wake: () => void;
+  readonly fail: (error: unknown) => void;
+}
+
+/**
+ * This thread's requests that wait for a lock. There may be thousands, so a release wakes only the new
+ * holder. All are woken only if the thread's session ends or the view is restored from a checkpoint.
+ */
+class LockWaiters extends PlaybackWaiters {
+  /** The waiters, by request number. */
+  readonly #waiting = new Map<number, Waiter>();
+  /**
+   * Resolves when the request's state may have changed. The caller then checks it, and waits again if
+   * necessary. Rejects with ERR_ABORTED if `signal` is aborted.
+   */
+  async next(request: number, signal: AbortSignal | undefined): Promise<void> {
+    const endWait = beginWait(signal);
+    const woken = new Promise<void>((wake, fail) => {
+      this.#waiting.set(request, { wake, fail });
+    });
+    this.play();
+    try {
+      await unlessAborted(woken, signal);
+    } finally {
+      this.#waiting.delete(request);
+      endWait();
+    }
+  }
+
+  wake(request: number): void {
+    this.#waiting.get(request)?.wake();
+  }
+
+  wakeAll(): void {
+    for (const { wake } of this.#waiting.values()) wake();
+  }
+
+  protected hasWaiters(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  protected fail(error: unknown): void {
+    for (const { fail } of this.#waiting.values()) fail(error);
+    this.#waiting.clear();
+  }
 }

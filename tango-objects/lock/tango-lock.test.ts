@@ -8,7 +8,7 @@ import { FIRST_OBJECT_ID } from '../../runtime/objects/base/checkpoint-index.ts'
 import { containerName } from '../../runtime/objects/base/object-type.ts';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
 import { unblock } from '../../shared-memory/testing/block.ts';
-import { within } from '../../shared-memory/testing/within.ts';
+import { until, within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
 import type { LockWorkerConfig } from '../testing/sessions/lock-worker.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
@@ -51,8 +51,8 @@ async function messageOf(worker: Worker): Promise<unknown> {
   return message;
 }
 
-async function untilWaiting(lock: TangoLock, count: number): Promise<void> {
-  while (lock.waiting < count) await new Promise((resolve) => setTimeout(resolve, 1));
+function untilWaiting(lock: TangoLock, count: number): Promise<void> {
+  return until('the waiting requests', () => lock.waiting >= count);
 }
 
 locks('has one holder at a time, each with a greater token', async () => {
@@ -346,8 +346,8 @@ async function scripted() {
   return { tango, lock, client, same: await client.lock('l') };
 }
 
-async function untilFree(lock: TangoLock): Promise<void> {
-  while (lock.holder !== undefined) await new Promise((resolve) => setTimeout(resolve, 1));
+function untilFree(lock: TangoLock): Promise<void> {
+  return until('the lock is free', () => lock.holder === undefined);
 }
 
 locks('is not held by a request whose outcome is unknown', async () => {
@@ -356,7 +356,7 @@ locks('is not held by a request whose outcome is unknown', async () => {
   for (const [i, call] of calls.entries()) {
     client.loseAppendReply(L, () => UNKNOWN);
     assert.is(await codeOf(call), 'ERR_TIMEOUT', String(call));
-    await within(TIMEOUT_MS, 'it is free', untilFree(lock));
+    await untilFree(lock);
     const hold = await lock.acquire();
     assert.is(hold.token, 2 * i + 2, 'it was held');
     await hold.release();
@@ -384,13 +384,13 @@ locks('retries a failed withdrawal or release in the background', async () => {
   assert.is(await asked, 'ERR_ABORTED');
   assert.is(lock.waiting, 1, 'the withdrawal has failed');
   await hold.release();
-  await within(TIMEOUT_MS, 'it is free', untilFree(lock));
+  await untilFree(lock);
   for (const how of ['release', 'releaseSync'] as const) {
     const own = await same.acquire();
     client.failAppend(L, UNKNOWN);
     assert.is(await codeOf(() => own[how]()), 'ERR_TIMEOUT');
     assert.ok(own.isHeld);
-    await within(TIMEOUT_MS, 'it is free', untilFree(lock));
+    await untilFree(lock);
   }
 });
 

@@ -11,9 +11,15 @@ import type { ObjectTime, Sweepable } from '../../runtime/objects/base/object-ti
 import { roundTrip } from '../base/same-value.ts';
 import { type KeyId, keyIdOf } from '../collections/keyed-map.ts';
 import { EXPIRE, type Operation } from './map-operation.ts';
-import { NEVER, type VersionedEntries } from './versioned-entries.ts';
+import type { QueryCursor } from './ranked-cursor.ts';
+import {
+  BEFORE_ALL_DEADLINES,
+  type Cursor,
+  NEVER,
+  type VersionedEntries,
+} from './versioned-entries.ts';
 
-/** Limits for the keys that one background transaction (a "slice") deletes. */
+/** Limits for one background transaction (a "slice"), which docs/guides/expiry.md promises to be small. */
 const SLICE_KEYS_MAX = 128;
 const SLICE_BYTES_MAX = 8192;
 
@@ -214,5 +220,68 @@ export class MapExpiry<K> implements Sweepable {
       if (entries().deadline(key) === deadline) writeSync([EXPIRE, key, deadline, sweeper], [key]);
     }
     return slice;
+  }
+}
+
+/** How many due entries one read may delete, outside and inside a transaction (docs/guides/expiry.md). */
+const EXPIRED_PER_READ_MAX = 128;
+const EXPIRED_PER_TRANSACTION_READ_MAX = 1024;
+
+/**
+ * Handles expiry for one read of many map entries. The read uses a single timestamp, skips the entries that
+ * are due at that time, and reports them for deletion.
+ */
+export class ExpiryScan<K> {
+  readonly #expiry: MapExpiry<K> | undefined;
+  readonly #now: number;
+  /** The entries found due since the last expireSkipped(). */
+  #due: DueEntry<K>[] = [];
+  /** How many more due entries this read may record for deletion. */
+  #remaining: number;
+
+  /** If `expiry` is undefined, no entry is due. */
+  constructor(expiry: MapExpiry<K> | undefined) {
+    this.#expiry = expiry;
+    this.#now = expiry === undefined ? BEFORE_ALL_DEADLINES : expiry.time.now();
+    this.#remaining =
+      expiry?.time.body === undefined ? EXPIRED_PER_READ_MAX : EXPIRED_PER_TRANSACTION_READ_MAX;
+  }
+
+  /** Returns true if the entry is due and must be skipped, and records it unless the limit is reached. */
+  skipIfDue(key: K, deadline: number): boolean {
+    if (deadline > this.#now) return false;
+    if (this.#remaining > 0) {
+      this.#remaining--;
+      this.#due.push([key, deadline]);
+    }
+    return true;
+  }
+
+  /** Moves the cursor to the next entry that is not due. Returns false if there is no such entry. */
+  advance(cursor: Cursor<K, unknown>): boolean {
+    // Once no more entries can be recorded, let the cursor skip the due entries, which is faster.
+    while (cursor.advance(this.#remaining > 0 ? BEFORE_ALL_DEADLINES : this.#now)) {
+      if (cursor.deadline > this.#now) return true;
+      this.skipIfDue(cursor.key, cursor.deadline);
+    }
+    return false;
+  }
+
+  /** Skips `count` entries, not counting the entries that are due. */
+  skipLive(cursor: QueryCursor<K, unknown>, count: number): void {
+    for (let rest = count; rest > 0 && this.advance(cursor); ) {
+      rest = cursor.skip(rest - 1, this.#now, (key, deadline) => this.skipIfDue(key, deadline));
+    }
+  }
+
+  /**
+   * Expires the recorded entries. Call it AFTER reading the view, because it may change the view, and
+   * BEFORE returning the result to the caller.
+   */
+  expireSkipped(): void {
+    if (this.#due.length === 0) return;
+    const due = this.#due;
+    this.#due = [];
+    this.#expiry?.expire(due, this.#remaining === 0);
   }
 }

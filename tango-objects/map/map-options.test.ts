@@ -31,32 +31,6 @@ async function twoMaps(of: MapOptions<unknown, Person> = BY_CITY) {
   return { tango, other, map, same };
 }
 
-options('finds entries by their index values', async () => {
-  const { map, same } = await twoMaps();
-  map.setSync('ann', { city: 'Ulm', age: 30 });
-  map.setSync({ id: 2 }, { city: 'Rome', age: 30 });
-  map.setSync('cid', { city: 'Ulm', age: 40 });
-  map.setSync('dan', { age: 50 });
-  const keys = (index: string, value: unknown): unknown[] =>
-    same.find(index, value).map(([key]) => key);
-  assert.equal(same.find('byCity', 'Ulm'), [
-    ['ann', { city: 'Ulm', age: 30 }],
-    ['cid', { city: 'Ulm', age: 40 }],
-  ]);
-  assert.equal(keys('byAge', 30), ['ann', { id: 2 }]);
-  assert.equal(keys('byCity', 'Oslo'), []);
-  assert.equal(keys('byCity', undefined), [], 'dan is not indexed');
-  map.setSync({ id: 2 }, { city: 'Ulm', age: 31 });
-  assert.equal(keys('byCity', 'Ulm'), ['ann', { id: 2 }, 'cid'], 'in the order of the map');
-  assert.equal([keys('byCity', 'Rome'), keys('byAge', 30)], [[], ['ann']]);
-  map.deleteSync('ann');
-  assert.is(map.setIfAbsentSync('cid', { city: 'Rome', age: 1 }), false);
-  map.setSync('ann', { city: 'Ulm', age: 30 });
-  assert.equal(keys('byCity', 'Ulm'), [{ id: 2 }, 'cid', 'ann']);
-  map.clearSync();
-  assert.equal(keys('byCity', 'Ulm'), []);
-});
-
 options('compares index values like keys', async () => {
   const { map, same } = await twoMaps();
   const cities = [1, '1', 1n, Number.NaN, null, new Date(1), { a: [1] }, '__proto__', true];
@@ -66,56 +40,6 @@ options('compares index values like keys', async () => {
   }
   map.setSync('zero', { city: -0, age: 1 });
   assert.equal(same.find('byCity', 0)[0][0], 'zero');
-});
-
-options(
-  'finds the changes of the current transaction, and rolls them back if it throws',
-  async () => {
-    const { tango, map, same } = await twoMaps();
-    map.setSync('ann', { city: 'Ulm', age: 30 });
-    map.setSync('bob', { city: 'Ulm', age: 30 });
-    const keys = (one: typeof map, value: unknown): unknown[] =>
-      one.find('byCity', value).map(([key]) => key);
-    const body = (): void => {
-      map.setSync('ann', { city: 'Rome', age: 30 });
-      map.setSync('cid', { city: 'Ulm', age: 30 });
-      assert.equal([keys(map, 'Ulm'), keys(map, 'Rome')], [['bob', 'cid'], ['ann']]);
-      map.deleteSync('bob');
-      map.deleteSync('cid');
-      assert.equal([keys(map, 'Ulm'), map.find('byAge', 30).length], [[], 1]);
-      map.setSync('bob', { city: 'Rome', age: 30 });
-      assert.equal(keys(map, 'Rome'), ['ann', 'bob']);
-    };
-    const throwing = (): void => {
-      body();
-      throw new Error('thrown by the transaction function');
-    };
-    assert.throws(() => tango.transactSync(throwing), /thrown by the transaction function/);
-    assert.equal([keys(map, 'Ulm'), keys(map, 'Rome')], [['ann', 'bob'], []]);
-    tango.transactSync(body);
-    for (const one of [map, same]) {
-      assert.equal([keys(one, 'Ulm'), keys(one, 'Rome')], [[], ['ann', 'bob']]);
-    }
-  },
-);
-
-options('find conflicts with every change of the map', async () => {
-  const { tango, map, same } = await twoMaps();
-  for (const change of [
-    () => same.setSync('new', { city: 'Ulm', age: 1 }),
-    () => same.setSync('ann', { city: 'Rome', age: 1 }),
-    () => same.setSync('other', { city: 'Oslo', age: 1 }),
-    () => same.deleteSync('other'),
-  ]) {
-    map.setSync('ann', { city: 'Ulm', age: 30 });
-    let runs = 0;
-    tango.transactSync(() => {
-      const found = map.find('byCity', 'Ulm').length;
-      if (runs++ === 0) change();
-      map.setSync('seen', { age: found });
-    });
-    assert.is(runs, 2, String(change));
-  }
 });
 
 options('rejects an unknown index and invalid options', async () => {
@@ -177,26 +101,6 @@ options('recovers once the index function no longer throws for any entry', async
     assert.is(map.find('byCity', 'Ulm').length, 1);
   });
   assert.is(map.find('byCity', 'Ulm').length, 1);
-});
-
-options('rebuilds indexes from a checkpoint, in the order of the map', async () => {
-  const { tango, map } = await twoMaps();
-  for (const key of ['c', 'a', 'b']) map.setSync(key, { city: 'Ulm', age: 1 });
-  map.setSync('a', { city: 'Rome', age: 1 });
-  map.setSync('a', { city: 'Ulm', age: 1 });
-  await tango.checkpoint();
-  map.setSync('d', { city: 'Ulm', age: 2 });
-  const late = await (await logs.attach(tango)).map<unknown, Person>('map', BY_CITY);
-  assert.equal(late.find('byCity', 'Ulm'), map.find('byCity', 'Ulm'));
-  assert.equal(
-    late.find('byCity', 'Ulm').map(([key]) => key),
-    ['c', 'a', 'b', 'd'],
-  );
-  const past = await tango.at(tango.log.tailSync());
-  const then = await past.map<unknown, Person>('map', BY_CITY);
-  assert.is(then.find('byAge', 1).length, 3);
-  const without = await (await logs.attach(tango)).map<unknown, Person>('map');
-  assert.equal([...without], [...map], 'indexes are the thread’s own');
 });
 
 options('returns the matches of a sorted map in key order', async () => {

@@ -20,13 +20,19 @@ import {
   type TableHooks,
 } from '../../runtime/objects/base/table-state.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
+import {
+  type EncodedBytes,
+  OBJECT,
+  SHORT_ARRAY,
+  SHORT_TEXT,
+  SHORT_TEXT_MAX,
+  SMALL_INTEGER,
+} from '../../runtime/objects/values/value-format.ts';
 import type { MapChange } from '../base/change-types.ts';
 import { contentOf, forReader, toStored } from '../base/stored-value.ts';
+import { Overlay } from '../tables/overlay.ts';
 import type { IndexBuilder, ViewEntries } from '../tables/table-access.ts';
 import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
-import { tryApplyEncodedSet } from './encoded-set.ts';
-import { indexFollower } from './index-follower.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
 import {
@@ -54,8 +60,7 @@ import {
   TOUCH,
 } from './map-operation.ts';
 import { checkMapOptions, type MapOptions, type ValueCodec } from './map-options.ts';
-import type { ScannedMap } from './map-scanner.ts';
-import { type HeapEntries, mapCursor, NEVER } from './versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES, type HeapEntries, mapCursor, NEVER } from './versioned-entries.ts';
 
 /** An entry that was parsed from a checkpoint. */
 export type StoredEntry<K> = readonly [
@@ -83,8 +88,6 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   /** The map's entries. A restore or a rebase replaces the object, so do not keep it across ready(). */
   protected stored: ViewEntries<K, StoredValue>;
   protected readonly valueCodec: ValueCodec<V> | undefined;
-  /** True if keys and values need no conversion: the map is unsorted, in memory, and has no codec. */
-  protected readonly isPlain: boolean;
   /** @internal If apply() is another function, it belongs to the application and must see every operation. */
   protected builtInApply: unknown = MapView.prototype.apply;
   /** Undefined until the map has a deadline, and always in a snapshot, where nothing expires. */
@@ -113,7 +116,6 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     if (values !== where) throw invalid('values', values, `'${where}' for this type of map`);
     this.valueCodec = codec;
     this.#hasValues = where === 'memory';
-    this.isPlain = codec === undefined && compare === undefined && this.#hasValues;
     this.newIndexes = (of = this.stored) => indexes && new KeyIndexes(indexes, of, compare);
     this.indexes = this.newIndexes();
   }
@@ -123,7 +125,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     const value = forReader(storedValue);
     if (this.valueCodec === undefined) return value as V;
     if (value instanceof Uint8Array) return this.valueCodec.decode(value);
-    const text = `a value was set without the codec: object=${this.name}`;
+    const text = `a value was set without the codec: object=${this.name}; use the codec in every thread`;
     throw new TangoError('ERR_TYPE_MISMATCH', text, { object: this.name });
   }
 
@@ -140,19 +142,6 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   /** Returns the indexes, covering all entries of the view. Call ready() first. */
   protected indexed(): KeyIndexes<K, V> {
     return this.indexes ?? new KeyIndexes<K, V>({}, this.stored);
-  }
-
-  /** @internal Returns what a MapScanner reads. */
-  protected scannedParts(): ScannedMap<K, V> {
-    const entries = () => this.stored;
-    return {
-      get entries() {
-        return entries();
-      },
-      expiry: () => this.expiry,
-      indexes: () => this.indexed(),
-      read: (stored) => this.read(stored),
-    };
   }
 
   /** Normalizes a key for storage. Throws ERR_INVALID_ARGUMENT if it is not a valid key. */
@@ -215,8 +204,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   protected apply(operation: Operation<K>, at: ApplyContext): boolean | undefined {
-    // SET is the hot path, so it is validated inline.
-    if (operation?.[0] !== SET || operation.length !== 3) MAP_OPERATIONS.check(operation);
+    MAP_OPERATIONS.check(operation);
     let deadline = NEVER;
     switch (operation[0]) {
       case SET:
@@ -235,8 +223,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     if (operation[0] !== SET && !this.hasEffect(operation)) return false;
     const key = operation[1];
     const value = operation[2];
-    const isPlain = this.isPlain && typeof value !== 'object';
-    this.stored.set(key, isPlain ? value : this.kept(value, at), at.position, deadline);
+    this.stored.set(key, this.kept(value, at), at.position, deadline);
     this.indexes?.set(key, () => this.decoded(toStored(value)));
     return true;
   }
@@ -349,7 +336,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     return new EntryTableHooks<K, StoredValue>({
       entries: () => this.stored,
       replace: (next) => this.#replace(next),
-      follow: (next) => this.#follow(next),
+      indexBuilder: (next) => this.#indexBuilder(next),
     });
   }
 
@@ -359,13 +346,28 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** Prepares the indexes for entries that are about to replace the current entries. */
-  #follow(next: ViewEntries<K, StoredValue>): IndexBuilder<K> | undefined {
+  #indexBuilder(next: ViewEntries<K, StoredValue>): IndexBuilder<K> | undefined {
     const indexes = this.newIndexes(next);
     if (indexes === undefined) return undefined;
     const decode = (stored: StoredValue): V => this.decoded(stored);
-    return indexFollower(indexes, next, decode, () => {
-      this.indexes = indexes;
-    });
+    return {
+      *build() {
+        if (next.rows !== undefined) yield* indexes.load({ entries: next.rows.table, decode });
+        const added = (next.added ?? next).cursor();
+        while (added.advance(BEFORE_ALL_DEADLINES)) {
+          indexes.set(added.key, () => decode(added.value));
+          yield;
+        }
+      },
+      changed(key) {
+        if (next.has(key)) indexes.set(key, () => decode(next.get(key)));
+        else indexes.delete(key);
+      },
+      cleared: () => indexes.clear(),
+      switchOver: () => {
+        this.indexes = indexes;
+      },
+    };
   }
 
   /** Applies the operations that set no value. */
@@ -402,4 +404,29 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.watchDeadlines();
     return true;
   }
+}
+
+/** The first two bytes of `[SET, key, value]`. An operation that contains references starts differently. */
+const [ARRAY_OF_THREE, SET_CODE] = [SHORT_ARRAY | 3, SMALL_INTEGER | SET];
+
+/**
+ * Applies the most frequent change of a large map without decoding it: a SET of an object under a short
+ * string key that is in the table. Every thread plays every change, but most never read the new value. The
+ * gain shows in `tangolog bench large-maps --full`, row "overwrites".
+ *
+ * Returns false, and changes nothing, if the operation has to be decoded.
+ */
+function tryApplyEncodedSet<K, V>(
+  entries: ViewEntries<K, V>,
+  { bytes, start, end }: EncodedBytes,
+  version: number,
+): boolean {
+  if (bytes[start] !== ARRAY_OF_THREE || bytes[start + 1] !== SET_CODE) return false;
+  const keyStart = start + 2;
+  if ((bytes[keyStart] & ~SHORT_TEXT_MAX) !== SHORT_TEXT) return false;
+  const keyEnd = keyStart + 1 + (bytes[keyStart] & SHORT_TEXT_MAX);
+  if (keyEnd >= end || bytes[keyEnd] !== OBJECT || !(entries instanceof Overlay)) return false;
+  // There are no references or earlier property names, so the value's bytes can be decoded on their own.
+  const value = { bytes, start: keyEnd, end };
+  return entries.tryOverwrite({ bytes, start: keyStart, end: keyEnd }, value, version);
 }

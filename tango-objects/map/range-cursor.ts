@@ -2,7 +2,6 @@
 import type { SortedNode } from '../collections/sorted-node.ts';
 import type { KeyRange } from './key-range.ts';
 import { RankedCursor, type RowShape } from './ranked-cursor.ts';
-import { countConsecutiveDue } from './versioned-entries.ts';
 
 /** The tree must not change while the cursor is in use. */
 export class RangeCursor<K, V> extends RankedCursor<K, V> {
@@ -35,16 +34,12 @@ export class RangeCursor<K, V> extends RankedCursor<K, V> {
   }
 
   advance(now: number): boolean {
-    const step = this.isReverse ? -1 : 1;
     while (this.remaining > 0) {
       const rank = this.isReverse ? --this.boundary : this.boundary++;
       if ((rank < this.#leafFrom || rank >= this.#leafTo) && !this.#descend(rank, now)) continue;
       this.#row = rank - this.#leafFrom;
       const { deadlines } = this.#leaf;
       if (deadlines === undefined || deadlines[this.#row] > now) return true;
-      this.boundary +=
-        step *
-        Math.min(this.remaining, countConsecutiveDue(deadlines, this.#row + step, step, now));
     }
     return false;
   }

@@ -1,11 +1,15 @@
 /**
  * The methods that all three map types offer to applications: first the reads, then the changes. The base
  * class, MapView, holds the state and applies operations to it.
+ *
+ * A read of many entries sees them at a single moment (ExpiryScan). It skips the entries that are due, and
+ * then deletes them with expireSkipped(), which may change the view.
  */
 
 import { types } from 'node:util';
 import { checkFunction, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
+import type { Durability } from '../../runtime/log/durability.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
@@ -16,25 +20,30 @@ import {
   rejectSurplus,
   surplusError,
 } from '../../runtime/surplus-arguments.ts';
-import { forReader, mutableCopyOf } from '../base/stored-value.ts';
-import { closable } from '../collections/lazy-iterator.ts';
-import { type AdapterLog, createAdapterLog } from './adapter-log.ts';
-import { checkRange, type IndexRangeOptions, type RangeIterator } from './key-range.ts';
+import { freezeOrCopy, mutableCopyOf } from '../base/stored-value.ts';
+import { normalizeKey } from '../collections/key-order.ts';
+import { closable, END, LazyIterator } from '../collections/lazy-iterator.ts';
+import {
+  checkRange,
+  type IndexRangeOptions,
+  type KeyRange,
+  type RangeIterator,
+} from './key-range.ts';
+import { ExpiryScan } from './map-expiry.ts';
 import {
   CLEAR,
   DELETE,
   ifAbsentOperation,
   ifVersionOperation,
   type Operation,
-  SET,
   type StoredValue,
   setOperation,
   TOUCH,
 } from './map-operation.ts';
 import { checkTtl, type ExpiryOptions, type IndexName, ttlOf } from './map-options.ts';
-import { MapScanner } from './map-scanner.ts';
 import { MapView } from './map-view.ts';
-import { NEVER } from './versioned-entries.ts';
+import { isRanked, type QueryCursor } from './ranked-cursor.ts';
+import { type Cursor, NEVER } from './versioned-entries.ts';
 
 export abstract class ReplicatedMap<K, V, I extends string = string> extends MapView<K, V> {
   /**
@@ -42,11 +51,20 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * Tango. Static, so that it is not among the methods that applications see on a map.
    */
   static adapterLogOf<K, V>(map: ReplicatedMap<K, V>): AdapterLog {
-    return createAdapterLog(map.#binding);
+    const binding = map.#binding;
+    return {
+      isOnDisk: binding.told !== undefined,
+      syncCluster: binding.syncCluster,
+      isInTransaction: () => binding.isInBody(),
+      transact: (callback) => binding.transact(callback),
+      transactSync: (callback) => binding.transactSync(callback),
+      withDurability: (durability, callback) => binding.withDurability(durability, callback),
+      inTurns: (result) => binding.inTurns(result),
+      sendNow: () => binding.sendNow(),
+    };
   }
 
   readonly #binding: ObjectBinding;
-  readonly #scanner = new MapScanner<K, V>(this.scannedParts());
 
   /** @internal */
   constructor(...parts: ConstructorParameters<typeof MapView<K, V>>) {
@@ -67,12 +85,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    */
   get(key: K): V | undefined {
     if (hasSurplus(arguments, 1)) throw surplusError('get', arguments, 1);
-    // Fast path for the most frequent call. It makes few calls, so that V8 inlines them.
-    if (this.isPlain) {
-      this.ready(key);
-      if (this.expiry?.expireIfDue(key)) return undefined;
-      return forReader(this.stored.get(key)) as V | undefined;
-    }
     const normalized = this.keyOf(key);
     this.ready(normalized);
     if (this.expiry?.expireIfDue(normalized)) return undefined;
@@ -152,7 +164,13 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     if (hasSurplus(arguments, 2)) throw surplusError('find', arguments, 2);
     // Depend on the whole map: a change names only its key, not the index values that it affects.
     this.ready();
-    return this.#scanner.find(index, value);
+    const keys = this.indexed().byName(index).find(value);
+    const scan = new ExpiryScan(this.expiry);
+    const found = keys
+      .filter((key) => !this.#skipIfDue(key, scan))
+      .map((key): [K, StoredValue] => [key, this.stored.get(key)]);
+    scan.expireSkipped();
+    return found.map(([key, stored]) => [freezeOrCopy(key), this.read(stored)]);
   }
 
   /**
@@ -179,7 +197,11 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     if (hasSurplus(arguments, 1)) throw surplusError('range', arguments, 1);
     const range = checkRange('range', options);
     this.ready();
-    return this.#scanner.range(range);
+    const cursor = this.#rangeCursor(range, true);
+    const scan = new ExpiryScan(this.expiry);
+    scan.skipLive(cursor, range.offset ?? 0);
+    const entries = this.#iterate((entry) => this.#pairOf(entry), cursor, scan, range.limit);
+    return Object.assign(entries, { seek: (key: unknown) => cursor.seek(normalizeKey(key)) });
   }
 
   /**
@@ -193,7 +215,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     if (hasSurplus(arguments, 1)) throw surplusError('count', arguments, 1);
     const range = checkRange('count', options);
     this.ready();
-    return this.#scanner.count(range);
+    const { remaining } = this.#rangeCursor(range, false);
+    return Math.min(Math.max(0, remaining - (range.offset ?? 0)), range.limit ?? remaining);
   }
 
   /**
@@ -205,7 +228,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     if (hasSurplus(arguments, 0))
       throw surplusError('entries', arguments, 0, 'use range() to select entries');
     this.ready();
-    return this.#scanner.entries();
+    return this.#iterate((entry) => this.#pairOf(entry));
   }
 
   /** Iterates over the keys as they are at this call. See {@link entries}. */
@@ -213,7 +236,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     if (hasSurplus(arguments, 0))
       throw surplusError('keys', arguments, 0, 'use range() to select entries');
     this.ready();
-    return closable(this.#scanner.keys());
+    return closable(this.#iterate(({ key }) => freezeOrCopy(key)));
   }
 
   /** Iterates over the values as they are at this call. See {@link entries}. */
@@ -221,7 +244,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     if (hasSurplus(arguments, 0))
       throw surplusError('values', arguments, 0, 'use range() to select entries');
     this.ready();
-    return closable(this.#scanner.values());
+    return closable(this.#iterate(({ value }) => this.read(value)));
   }
 
   /**
@@ -253,13 +276,11 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * ```
    */
   set(key: K, value: V, options?: ExpiryOptions): Promise<void> {
-    if (this.isPlain && options === undefined) return this.write([SET, key, value], [key]);
     return this.#set(this.keyOf(key), this.#encode(value), options);
   }
 
   /** Sets the value of a key and blocks until the change is in the log. See {@link set}. */
   setSync(key: K, value: V, options?: ExpiryOptions): void {
-    if (this.isPlain && options === undefined) return this.writeSync([SET, key, value], [key]);
     const normalized = this.keyOf(key);
     this.writeSync(
       setOperation(normalized, this.#encode(value), this.#deadlineOf('set', options)),
@@ -431,7 +452,12 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   protected valuesOf(keys: readonly K[]): (V | undefined)[] {
     // Call ready() for all keys BEFORE the first lookup, because each call may advance the view.
     for (const key of keys) this.ready(key);
-    return this.#scanner.getMany(keys);
+    const scan = new ExpiryScan(this.expiry);
+    const found = keys.map((key) =>
+      this.#skipIfDue(key, scan) ? undefined : this.stored.get(key),
+    );
+    scan.expireSkipped();
+    return found.map((stored) => (stored === undefined ? undefined : this.read(stored)));
   }
 
   /** Builds the operation for clear(). Rejects a range, because ignoring it would delete every key. */
@@ -451,6 +477,44 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
       if (this.#binding.isInBody()) throw error;
       return timeSliced(Promise.reject(error));
     }
+  }
+
+  #skipIfDue(key: K, scan: ExpiryScan<K>): boolean {
+    return this.expiry !== undefined && scan.skipIfDue(key, this.stored.deadline(key));
+  }
+
+  /**
+   * Returns a cursor on the map's entries, or on the index that `range` names.
+   *
+   * @param outlivesChanges Whether the cursor may be used after the map has changed. If so, it reads a
+   * copy-on-write snapshot of the tree.
+   */
+  #rangeCursor(range: KeyRange, outlivesChanges: boolean): QueryCursor<K, StoredValue> {
+    const { index } = range;
+    if (index !== undefined) return this.indexed().byName(index).cursor(range, outlivesChanges);
+    if (isRanked(this.stored)) return this.stored.rangeCursor(range, outlivesChanges);
+    throw invalid('index', index, 'the name of an index: only a sorted map has ranges of keys');
+  }
+
+  /** Lazily yields `pick(entry)` for up to `limit` entries, and skips the entries that are due. */
+  #iterate<T>(
+    pick: (entry: Cursor<K, StoredValue>) => T,
+    cursor = this.stored.cursor(),
+    scan = new ExpiryScan(this.expiry),
+    limit = Number.POSITIVE_INFINITY,
+  ): IterableIterator<T> {
+    let delivered = 0;
+    return new LazyIterator<T>(() => {
+      const hasEntry = delivered < limit && scan.advance(cursor);
+      scan.expireSkipped();
+      if (!hasEntry) return END;
+      delivered++;
+      return pick(cursor);
+    });
+  }
+
+  #pairOf({ key, value }: Cursor<K, StoredValue>): [K, V] {
+    return [freezeOrCopy(key), this.read(value)];
   }
 
   #set(key: K, stored: StoredValue, options: ExpiryOptions | undefined): Promise<void> {
@@ -532,4 +596,27 @@ function asyncUpdateError(map: string, result: Promise<unknown>): TangoError {
     error.cause = cause;
   });
   return error;
+}
+
+/** The properties and methods of a map's log that adapters need. */
+interface AdapterLog {
+  /** Whether the log is stored in a directory on disk. */
+  readonly isOnDisk: boolean;
+  /** Waits for one round trip to the cluster, like Tango.sync. Undefined if the log is not in a cluster. */
+  readonly syncCluster: (() => Promise<unknown>) | undefined;
+  /** Returns true while a transaction function is running in this thread. */
+  isInTransaction(): boolean;
+  /** Runs `callback` as a transaction, like Tango.transact. */
+  transact<T>(callback: () => T): Promise<T>;
+  /** The blocking variant of transact(). */
+  transactSync<T>(callback: () => T): T;
+  /** Calls `callback`. The changes that it starts use `durability` instead of the map's durability. */
+  withDurability<T>(durability: Durability, callback: () => T): T;
+  /** Settles like `result`, but first yields to the event loop if this tick has already run for too long. */
+  inTurns<T>(result: Promise<T>): Promise<T>;
+  /**
+   * Sends this thread's pending changes without waiting for the event loop. Outside a cluster, it blocks
+   * until other threads can read them. Does nothing in a transaction.
+   */
+  sendNow(): void;
 }

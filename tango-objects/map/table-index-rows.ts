@@ -41,9 +41,10 @@ export interface TableIndexRows {
 }
 
 export const NO_ROW = -1;
+/** A range skips whole blocks that are due or not due, so that it is O(log n), as range() promises. */
 export const BLOCK_RANKS = 256;
 
-/** The work in one step: entries to decode and index, and rows to compare or move. */
+/** The work in one step: entries to index, and rows to move. table-index.test.ts requires short steps. */
 const STEP_ENTRIES_MAX = 32;
 const STEP_ROWS_MAX = 2048;
 const ROWS_PER_BUCKET = 2;
@@ -85,14 +86,14 @@ export function hashOf(indexValue: ObjectKey): number {
 class RowCollector<K, V> {
   readonly #table: IndexedTable<V>;
   readonly #definition: IndexDefinition<K, V>;
-  readonly #entries = new NumberList();
-  readonly #hashes = new NumberList();
+  readonly #entries: number[] = [];
+  readonly #hashes: number[] = [];
   /** The normalized index value of each row, or undefined if the row cannot be sorted. */
   readonly #values: unknown[] = [];
   /** Each row is in one of these three lists. */
-  readonly #sortable = new NumberList();
-  readonly #unsortable = new NumberList();
-  readonly #failed = new NumberList();
+  readonly #sortable: number[] = [];
+  readonly #unsortable: number[] = [];
+  readonly #failed: number[] = [];
 
   constructor(table: IndexedTable<V>, definition: IndexDefinition<K, V>) {
     this.#table = table;
@@ -121,17 +122,17 @@ class RowCollector<K, V> {
   }
 
   *finish(hasDeadlines: boolean): Steps<TableIndexRows> {
-    const entries = this.#entries.view().slice();
-    const hashes = this.#hashes.view().slice();
+    const entries = new Uint32Array(this.#entries);
+    const hashes = new Uint32Array(this.#hashes);
     yield;
     const chains = yield* chainByHash(hashes);
     const values = this.#values;
-    const sortable = yield* sortRows(this.#sortable.view(), values);
+    const sortable = yield* sortRows(new Uint32Array(this.#sortable), values);
     const sorted = new Uint32Array(entries.length);
     const ranks = new Uint32Array(entries.length);
     let count = 0;
     const ends: number[] = [];
-    for (const rows of [sortable, this.#unsortable.view(), this.#failed.view()]) {
+    for (const rows of [sortable, this.#unsortable, this.#failed]) {
       for (let i = 0; i < rows.length; i++) {
         const row = rows[i];
         const isRepeated =
@@ -153,30 +154,11 @@ class RowCollector<K, V> {
     return { entries, hashes, ...chains, ...order, ...deadlines };
   }
 
-  #addRow(list: NumberList, entry: number, indexValue: ObjectKey, value: unknown): void {
+  #addRow(list: number[], entry: number, indexValue: ObjectKey, value: unknown): void {
     list.push(this.#values.length);
     this.#entries.push(entry);
     this.#hashes.push(hashOf(indexValue));
     this.#values.push(value);
-  }
-}
-
-/** A growing list of 32-bit numbers outside the JavaScript heap. */
-class NumberList {
-  #numbers = new Uint32Array(16);
-  #length = 0;
-
-  push(number: number): void {
-    if (this.#length === this.#numbers.length) {
-      const larger = new Uint32Array(2 * this.#length);
-      larger.set(this.#numbers);
-      this.#numbers = larger;
-    }
-    this.#numbers[this.#length++] = number;
-  }
-
-  view(): Uint32Array {
-    return this.#numbers.subarray(0, this.#length);
   }
 }
 

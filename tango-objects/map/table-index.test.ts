@@ -8,8 +8,9 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
-import { compareKeys } from '../collections/key-order.ts';
+import { compareKeys, normalizeKey } from '../collections/key-order.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
+import { END, LazyIterator } from '../collections/lazy-iterator.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { NumberedEntries } from '../tables/table-access.ts';
 import {
@@ -20,9 +21,8 @@ import {
   randomQuery,
 } from '../testing/support/index-queries.ts';
 import { KeyIndexes } from './key-indexes.ts';
-import { checkRange } from './key-range.ts';
-import type { MapExpiry } from './map-expiry.ts';
-import { MapScanner } from './map-scanner.ts';
+import { checkRange, type KeyRange } from './key-range.ts';
+import { ExpiryScan, type MapExpiry } from './map-expiry.ts';
 import { hashOf } from './table-index-rows.ts';
 import { mapCursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
 
@@ -54,14 +54,24 @@ function tableOf(entries: Entries): NumberedEntries & { reads: number } {
   };
 }
 
-function scannerOf<V>(entries: Entries, indexes: KeyIndexes<number, V>, now = 0) {
+/** Queries the indexes as a map does at the time `now`. */
+function scannerOf<V>(indexes: KeyIndexes<number, V>, now = 0) {
   const expiry = { time: { now: () => now }, expire() {} } as unknown as MapExpiry<number>;
-  return new MapScanner<number, V>({
-    entries,
-    expiry: () => expiry,
-    indexes: () => indexes,
-    read: (stored) => stored as V,
-  });
+  const cursorOf = (range: KeyRange) =>
+    indexes.byName(range.index!).cursor(checkRange('range', range), true);
+  return {
+    find: (index: string, value: unknown) => indexes.byName(index).find(value),
+    count: (range: KeyRange) => cursorOf(range).remaining,
+    range(range: KeyRange) {
+      const [cursor, scan] = [cursorOf(range), new ExpiryScan(expiry)];
+      scan.skipLive(cursor, range.offset ?? 0);
+      let rest = range.limit ?? Number.POSITIVE_INFINITY;
+      const rows = new LazyIterator<[number, unknown]>(() =>
+        rest-- > 0 && scan.advance(cursor) ? [cursor.key, cursor.value] : END,
+      );
+      return Object.assign(rows, { seek: (key: unknown) => cursor.seek(normalizeKey(key)) });
+    },
+  };
 }
 
 function run(isSorted: boolean, random: Random, keys: number): void {
@@ -98,7 +108,7 @@ function run(isSorted: boolean, random: Random, keys: number): void {
     if (what < 30) set(key);
     else if (what < 38) remove(key);
     else if (what < 40) {
-      for (const [found] of scannerOf(entries, both[1]).find('size', key % TIMES)) remove(found);
+      for (const found of scannerOf(both[1]).find('size', key % TIMES)) remove(found);
     } else if (what < 46 && entries.has(key)) {
       entries.set(key, entries.get(key), 0, random.below(TIMES));
       for (const indexes of both) indexes.touch(key);
@@ -110,14 +120,7 @@ function run(isSorted: boolean, random: Random, keys: number): void {
     else {
       const query = randomQuery(random);
       const now = random.chance(0.3) ? -1 : random.below(TIMES);
-      const [actual, expected] = both.map((indexes) => {
-        const scanner = scannerOf(entries, indexes, now);
-        return query({
-          find: (index, value) => scanner.find(index, value),
-          range: (range) => scanner.range(checkRange('range', range)),
-          count: (range) => scanner.count(checkRange('count', range)),
-        });
-      });
+      const [actual, expected] = both.map((indexes) => query(scannerOf(indexes, now)));
       if (random.chance(0.2)) readers.push([actual, expected]);
       else deepStrictEqual(actual(), expected(), `step=${step}`);
     }
@@ -144,7 +147,7 @@ function indexed<V>(values: readonly V[], of: (value: V) => unknown = (value) =>
   const table = tableOf(entries);
   const indexes = new KeyIndexes<number, V>({ of }, entries);
   const steps = indexes.load({ entries: table, decode: (stored) => stored as V });
-  return { table, indexes, steps, scanner: scannerOf(entries, indexes) };
+  return { table, indexes, steps, scanner: scannerOf(indexes) };
 }
 
 tableIndex('builds in short steps, and then reads O(log n) entries per query', () => {
@@ -159,7 +162,7 @@ tableIndex('builds in short steps, and then reads O(log n) entries per query', (
   for (let key = 0; key < size; key += 2) indexes.delete(key);
   assert.is(scanner.count({ index: 'of', gte: 1000, lt: 7000 }), 3000);
   assert.equal([...scanner.range({ index: 'of', offset: 2002, limit: 1 })], [[801, 4005]]);
-  assert.equal(scanner.find('of', 5), [[1, 5]]);
+  assert.equal(scanner.find('of', 5), [1]);
   assert.ok(table.reads <= 2 * 14 + 2, `reads=${table.reads}`);
 });
 
@@ -175,7 +178,7 @@ tableIndex('distinguishes index values that have the same hash', () => {
   }
   const { steps, scanner } = indexed([text, seen.get(hash)]);
   Array.from(steps);
-  assert.equal(scanner.find('of', text), [[0, text]]);
+  assert.equal(scanner.find('of', text), [0]);
 });
 
 tableIndex("reports an index function's error until its entry is deleted", () => {
@@ -187,7 +190,7 @@ tableIndex("reports an index function's error until its entry is deleted", () =>
   Array.from(steps);
   assert.throws(
     () => scanner.find('of', 1),
-    (error: Error) => error.cause === cause && error.message.endsWith('index=of, key=1'),
+    (error: Error) => error.cause === cause && error.message.includes('index=of, key=1;'),
   );
   indexes.delete(1);
   assert.equal(

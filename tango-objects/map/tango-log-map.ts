@@ -215,7 +215,7 @@ function keyAndValueOf<K>(operation: Operation<K>): readonly [key: K, value: unk
   if (operation.length < 3)
     throw new TangoError(
       'ERR_CORRUPT',
-      'the log has no value at the location that the map refers to',
+      'the log has no value at the location that the map refers to; restore a backup',
     );
   return [key as K, value];
 }
@@ -223,7 +223,7 @@ function keyAndValueOf<K>(operation: Operation<K>): readonly [key: K, value: unk
 /** Thrown when the value to be read has been overwritten or deleted, and then trimmed. */
 class ValueTrimmedError extends TangoError {
   constructor(object: string, position: number) {
-    const text = `a value was changed and trimmed before it was read: object=${object}`;
+    const text = `a value was changed and trimmed before it was read: object=${object}; read the map again`;
     super('ERR_TRIMMED', text, { object, position });
   }
 }

@@ -14,7 +14,6 @@ import {
   normalizeKey,
 } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
-import { ExpiryScan } from './expiry-scan.ts';
 import {
   checkRange,
   FULL_RANGE,
@@ -23,6 +22,7 @@ import {
   type RangeIterator,
   type RangeOptions,
 } from './key-range.ts';
+import { ExpiryScan } from './map-expiry.ts';
 import {
   CLEAR,
   CLEAR_RANGE,
@@ -230,13 +230,17 @@ export class TangoSortedMap<
   }
 
   /** @internal */
-  protected override change<R>(operation: Operation<K>, keys?: Keys, term?: number): Promise<R> {
-    return super.change(operation, canonicalKeys(keys), term);
+  protected override change<R>(
+    operation: Operation<K>,
+    keys?: Keys,
+    generation?: number,
+  ): Promise<R> {
+    return super.change(operation, canonicalKeys(keys), generation);
   }
 
   /** @internal */
-  protected override changeSync<R>(operation: Operation<K>, keys?: Keys, term?: number): R {
-    return super.changeSync(operation, canonicalKeys(keys), term);
+  protected override changeSync<R>(operation: Operation<K>, keys?: Keys, generation?: number): R {
+    return super.changeSync(operation, canonicalKeys(keys), generation);
   }
 
   /** @internal */

@@ -33,7 +33,7 @@ function run(entries: Entries, random: Random, keys: number): void {
     entries instanceof KeyedMap
       ? [...model.values()]
       : [...model.values()].sort((a, b) => a[0] - b[0]);
-  // In the first half all deadlines increase, so that whole chunks and nodes become due together.
+  // In the first half all deadlines increase, so that whole slabs and nodes become due together.
   const deadlineAt = (step: number): number => {
     if (step < STEPS / 2) return Math.floor((step * TIMES) / STEPS);
     return random.chance(0.5) ? random.below(TIMES) : NEVER;

@@ -57,18 +57,3 @@ export function* mapCursor<K, V, T>(
 ): IterableIterator<T> {
   while (cursor.advance(BEFORE_ALL_DEADLINES)) yield pick(cursor);
 }
-
-/**
- * Counts the consecutive due deadlines from index `from`, in steps of 1 or -1. It is a separate small
- * function so that V8 optimizes it early: one read may have to skip a million entries.
- */
-export function countConsecutiveDue(
-  deadlines: readonly number[],
-  from: number,
-  step: number,
-  now: number,
-): number {
-  let at = from;
-  while (at >= 0 && at < deadlines.length && deadlines[at] <= now) at += step;
-  return Math.abs(at - from);
-}

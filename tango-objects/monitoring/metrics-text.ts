@@ -88,8 +88,8 @@ export function mergeMetrics(...texts: readonly string[]): string {
       const name = sampleName ?? COMMENT.exec(line)?.[1];
       if (!name?.startsWith('tangolog_')) throw invalid('line', line, 'from a result of metrics()');
       if (series.has(key)) {
-        const expected = 'each log needs its own labels, but a series occurs twice';
-        throw new TangoError('ERR_INVALID_ARGUMENT', `${expected}: series=${show(key)}`);
+        const text = `a series occurs twice: series=${show(key)}; each log needs its own labels`;
+        throw new TangoError('ERR_INVALID_ARGUMENT', text);
       }
       if (key !== undefined) series.add(key);
       families.set(name, (families.get(name) ?? new Set<string>()).add(`${line}\n`));

@@ -230,7 +230,7 @@ function lengthOf(node: TreeNode): number {
   return known;
 }
 
-/** Caches `dataLength` for the nodes whose Stat was read. */
+/** Caches `dataLength` for the nodes whose Stat was read: `tangolog bench structures`, row "get a node". */
 const LENGTHS = new WeakMap<TreeNode, number>();
 
 /** Adds the name to the set under `key` if `exists` is true, and removes it otherwise. */

@@ -8,7 +8,15 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
-import { ELEMENT_COUNT, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
+import {
+  ALWAYS_ALLOWED,
+  ELEMENT_COUNT,
+  elementSize,
+  FREES_UNKNOWN,
+  GROWTH_OF,
+  overwriteGrowth,
+  TYPICAL_POSITION,
+} from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import { ANY_GENERATION, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
@@ -32,7 +40,6 @@ import {
   type NodeChange,
   setOperation,
 } from './node-changes.ts';
-import { namespaceGrowth } from './node-growth.ts';
 import {
   existenceKeys,
   namesKey,
@@ -41,12 +48,15 @@ import {
   readKeys,
   writtenKeys,
 } from './node-keys.ts';
-import { moveOperations } from './node-move.ts';
 import {
+  ADVANCE,
   ANY_VERSION,
+  CHECK,
+  CREATE,
   changeNode,
   changeNodes,
   checkOperation,
+  DELETE,
   deleteEphemeralNodes,
   describeOperation,
   END_SESSION,
@@ -55,12 +65,21 @@ import {
   MULTI,
   type NodeContext,
   type NodeEvent,
+  type NodeOperation,
   NodeRejection,
   type NodeResult,
   type Operation,
+  SET,
 } from './node-operations.ts';
-import { checkPath, isNumbered, parentOf } from './node-path.ts';
-import { NODE_FIELDS, NodeTree, type Stat, type TreeNode } from './node-tree.ts';
+import { checkPath, childOf, isNumbered, numberAfter, parentOf } from './node-path.ts';
+import {
+  NODE_FIELDS,
+  NodeTree,
+  newNode,
+  PERSISTENT,
+  type Stat,
+  type TreeNode,
+} from './node-tree.ts';
 import {
   ALL_EVENT_TYPES,
   diffEvents,
@@ -554,12 +573,32 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     if (!(other instanceof TangoNamespace) || other.#sessions !== this.#sessions) {
       throw invalid('other', other, 'a namespace that was opened from the same Tango');
     }
-    const { atSource, atTarget } = moveOperations(
-      this,
-      this.#tree,
-      checkPath(path),
-      checkPath(toPath),
-    );
+    checkPath(path);
+    checkPath(toPath);
+    const atSource: NodeOperation[] = [];
+    const atTarget: NodeOperation[] = [];
+    const createsOf = (node: string): number => (this.#tree.get(node) as TreeNode).creates;
+    const walk = (from: string, to: string): void => {
+      const { data, stat } = this.get(from);
+      if (stat.ephemeralOwner !== PERSISTENT) {
+        const text = `an ephemeral node cannot be moved: path=${from}; delete it first`;
+        throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name, key: from });
+      }
+      atTarget.push(createOperation(to, data, {}, () => undefined));
+      // Reading the children also makes the transaction depend on the node's `creates` counter.
+      const names = this.children(from);
+      for (const name of names) walk(childOf(from, name), childOf(to, name));
+      // Creating the children advances the new node's counter only to the number of children.
+      if (createsOf(from) > names.length) atTarget.push([ADVANCE, to, createsOf(from)]);
+      atSource.push(deleteOperation(from, ANY_VERSION));
+    };
+    walk(path, toPath);
+    // The new parent must not issue the number of a moved sequential node again. A suffix beyond the old
+    // parent's counter, such as a timestamp, was not issued as a sequential number and is ignored.
+    const next = numberAfter(toPath);
+    if (next > 0 && next <= createsOf(parentOf(path))) {
+      atTarget.push([ADVANCE, parentOf(toPath), next]);
+    }
     // Delete first, so that moving a node below itself fails because the target's parent is gone.
     this.#changeBlocking([MULTI, atSource]);
     other.#changeBlocking([MULTI, atTarget]);
@@ -587,7 +626,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   #watch(nodes: WatchedNodes, signal: AbortSignal | undefined): NodeWatch {
     this.outsideBody('namespace.watch()');
     if (this.#sessions === undefined) {
-      const text = `a snapshot cannot be watched, because it never changes: object=${this.name}`;
+      const text = `a snapshot cannot be watched: object=${this.name}; watch tango.namespace() instead`;
       throw new TangoError('ERR_UNSUPPORTED', text, { object: this.name });
     }
     // Update the view first, so that earlier changes are not reported. A one-time watch instead continues
@@ -595,4 +634,46 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     if (!nodes.isOnce) this.ready();
     return this.#watches.add(nodes, checkSignal(signal));
   }
+}
+
+/**
+ * Returns the estimated growth of the encoded state in bytes. The operation is applied to `context.tree`
+ * and then undone, so `context` must not deliver events to watches.
+ */
+function namespaceGrowth(operation: Operation, context: NodeContext): number {
+  checkOperation(operation);
+  if (operation[0] === END_SESSION) {
+    const [firstNode] = context.tree.ownedBy(operation[1]);
+    return firstNode === undefined ? ALWAYS_ALLOWED : FREES_UNKNOWN;
+  }
+  const changes = operation[0] === MULTI ? operation[1] : [operation];
+  // Each change of a multi sees the changes before it, as in hasEffect().
+  const growth = context.tree.dryRun(() => applyAndMeasure(changes, context));
+  if (growth !== undefined) return growth;
+  // The operation would be rejected in this view. If it only deletes, the data limit must not block it.
+  const kinds = changes.map(([kind]) => kind).filter((kind) => kind !== CHECK);
+  return kinds.length > 0 && kinds.every((kind) => kind === DELETE) ? ALWAYS_ALLOWED : 0;
+}
+
+/** Applies the changes and returns their total growth, or undefined if one of them is rejected. */
+function applyAndMeasure(
+  changes: readonly NodeOperation[],
+  context: NodeContext,
+): number | undefined {
+  const { tree } = context;
+  let growth = 0;
+  for (const change of changes) {
+    const before = tree.get(change[1]) as TreeNode;
+    const result = changeNode(change, context);
+    if (result instanceof NodeRejection) return undefined;
+    if (change[0] === CREATE) growth += nodeSize(tree.get(result as string) as TreeNode);
+    else if (change[0] === SET) growth += overwriteGrowth(before.data, change[2]);
+    else if (change[0] === DELETE) growth -= nodeSize(before);
+  }
+  return growth;
+}
+
+/** Returns the estimated bytes. Uses a fixed log position, so that a delete frees what the create added. */
+function nodeSize({ path, data, owner, ctime }: TreeNode): number {
+  return elementSize(newNode(path, data, owner, TYPICAL_POSITION, ctime));
 }

@@ -248,7 +248,10 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
     const { slotsInUse, length } = this.#queue;
     if (slotsInUse === this.maxThreads && length >= this.#maxQueue) {
       const text = `all ${slotsInUse} threads of the pool are busy and its queue is full`;
-      throw new TangoError('ERR_QUEUE_FULL', `${text}: maxQueue=${this.#maxQueue}`);
+      throw new TangoError(
+        'ERR_QUEUE_FULL',
+        `${text}: maxQueue=${this.#maxQueue}; try again later, or raise maxQueue`,
+      );
     }
     const [, , signal] = run;
     await this.#queue.acquire(signal);

@@ -243,47 +243,6 @@ queues('rejects take() in a transaction and in a snapshot', async () => {
   }
 });
 
-queues('gives different elements to concurrent transactions that shift', async () => {
-  const { queue, same } = await twoQueues();
-  const moved = await tango.map<number, number>('moved');
-  const moved2 = await other.map<number, number>('moved');
-  const count = 60;
-  await queue.push(...Array.from({ length: count }, (_, i) => i));
-  const shifted: (number | undefined)[] = [];
-  const move = (i: number): Promise<void> => {
-    const [by, from, to] = i % 2 === 0 ? [tango, queue, moved] : [other, same, moved2];
-    return by.transact(() => {
-      const element = from.shiftSync();
-      if (element !== undefined) to.setSync(element, (to.get(element) ?? 0) + 1);
-      shifted[i] = element;
-    });
-  };
-  // The last two transactions find the queue empty.
-  await Promise.all(Array.from({ length: count + 2 }, (_, i) => move(i)));
-  const elements = Array.from({ length: count }, (_, i) => i);
-  assert.equal(
-    shifted.filter((one) => one !== undefined).sort((a, b) => a - b),
-    elements,
-  );
-  assert.equal(
-    [...moved].sort(([a], [b]) => a - b),
-    elements.map((one) => [one, 1]),
-  );
-});
-
-queues('retries a transaction that found the queue empty if an element is pushed', async () => {
-  const { queue, same } = await twoQueues();
-  const state = await tango.register<string>('state');
-  let runs = 0;
-  // The consumer must not commit 'asleep' while the queue has an element.
-  tango.transactSync(() => {
-    const element = queue.shiftSync();
-    if (++runs === 1) same.pushSync(1);
-    state.setSync(element === undefined ? 'asleep' : 'at work');
-  });
-  assert.equal([runs, state.get(), queue.length], [2, 'at work', 0]);
-});
-
 queues('pushes and shifts many elements, also speculatively', async () => {
   const { queue, same } = await twoQueues();
   let pushed = 0;

@@ -94,7 +94,10 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   #head = 0;
   /** The number of the first speculatively pushed element, or Infinity outside speculation. */
   #speculativeFrom = Number.POSITIVE_INFINITY;
-  /** Iterators may still read #elements below this index, so shift must not clear those slots. */
+  /**
+   * Iterators may still read #elements below this index, so shift must not clear those slots. An iterator
+   * copies no elements, as ranges.test.ts requires.
+   */
   #iteratorLimit = 0;
   /** Makes this thread's take() calls claim elements one at a time, in order. */
   readonly #takers = new WaitQueue();
@@ -343,7 +346,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /**
    * Drops the shifted elements from the array if the queue is empty, or if they are at least half of the
-   * array and at least COMPACT_MIN. This keeps push and shift amortized O(1).
+   * array and at least COMPACT_MIN. This keeps push and shift amortized O(1) (docs/guides/objects.md).
    */
   #compact(): void {
     if (this.#speculativeFrom !== Number.POSITIVE_INFINITY) return;

@@ -1,4 +1,4 @@
-/** Tests the overwrites of table entries that a view applies without decoding them (map/encoded-set.ts). */
+/** Tests the overwrites of table entries that a view applies without decoding them. */
 import { deepStrictEqual } from 'node:assert';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';

@@ -10,6 +10,7 @@ import {
   SHORT_TEXT_MAX,
 } from '../../runtime/objects/values/value-format.ts';
 import { toStored } from '../base/stored-value.ts';
+import { countWhile } from '../collections/count-while.ts';
 import { compareKeys, containsBytes } from '../collections/key-order.ts';
 import { NEVER } from '../map/versioned-entries.ts';
 import type { NumberedEntries } from './table-access.ts';
@@ -98,13 +99,14 @@ export class EntryTable implements NumberedEntries {
     if ((head & ~SHORT_TEXT_MAX) !== SHORT_TEXT)
       return decodeValue(bytes, start, this.keyEnd(entry));
     const length = head & SHORT_TEXT_MAX;
-    // Bypass the decoder's string cache: the keys of a table are all different.
+    // Bypass the decoder's string cache, because the keys of a table are all different:
+    // `tangolog bench structures`, row "keys of a table".
     return (
       window?.peek(start + 1, length) ?? bytes.toString('latin1', start + 1, start + 1 + length)
     );
   }
 
-  /** Sequential readers pass a window on `bytes`. */
+  /** Sequential readers pass a window on `bytes`: `tangolog bench large-maps`, row "iteration". */
   value(entry: number, window?: TextWindow): unknown {
     const { bytes, starts } = this;
     const head = bytes[starts[entry]];
@@ -158,15 +160,13 @@ export class EntryTable implements NumberedEntries {
    * must fail too. The result must be in [low, high].
    */
   countWhile(test: (key: unknown) => boolean, low = 0, high = this.size): number {
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (test(this.key(middle))) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return low + countWhile(high - low, (i) => test(this.key(low + i)));
   }
 
-  /** Counts the keys of a sorted table that are below `key`, in O(log d) if the result is d from `near`. */
+  /**
+   * Counts the keys of a sorted table that are below `key`, in O(log d) if the result is d from `near`. The
+   * gain over a binary search shows in `tangolog bench structures`, row "changed table".
+   */
   countBelow(key: unknown, near: number): number {
     const isBelow = (other: unknown): boolean => compareKeys(other, key) < 0;
     const start = Math.max(0, Math.min(near, this.size));
@@ -202,5 +202,6 @@ export class EntryTable implements NumberedEntries {
 }
 
 function damaged(bytes: number): TangoError {
-  return new TangoError('ERR_CORRUPT', `a table is damaged: bytes=${bytes}`);
+  const text = `the table of a large map or set is damaged: bytes=${bytes}; restore a backup`;
+  return new TangoError('ERR_CORRUPT', text);
 }

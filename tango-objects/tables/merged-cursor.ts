@@ -1,5 +1,6 @@
 /** Iterates in key order over the live entries of a sorted table, merged with the added keys. */
 import { TextWindow } from '../../runtime/objects/values/text-window.ts';
+import { countWhile } from '../collections/count-while.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
 import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
@@ -61,14 +62,12 @@ export class MergedKeys implements RankedKeys {
   /** Counts the added keys among the first `rank` keys, with O(log n) comparisons. */
   addedBefore(rank: number): number {
     const { rows } = this;
-    let low = Math.max(0, rank - rows.live);
-    for (let high = Math.min(rank, this.addedCount); low < high; ) {
-      const middle = (low + high) >> 1;
-      const tableKey = rows.table.key(rows.select(rank - middle - 1));
-      if (compareKeys(this.addedAt(middle).key, tableKey) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    const least = Math.max(0, rank - rows.live);
+    const isAmongFirst = (added: number): boolean =>
+      compareKeys(this.addedAt(added).key, rows.table.key(rows.select(rank - added - 1))) < 0;
+    return (
+      least + countWhile(Math.min(rank, this.addedCount) - least, (i) => isAmongFirst(least + i))
+    );
   }
 }
 

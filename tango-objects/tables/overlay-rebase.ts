@@ -3,24 +3,25 @@
  * They are applied again to new entries, which then replace the view's entries in one step.
  */
 import type { Rebase } from '../../runtime/objects/base/table-state.ts';
+import { compareKeys } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
-import type { RankedEntries } from '../map/ranked-cursor.ts';
+import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
+import type { RankedCursor, RankedEntries } from '../map/ranked-cursor.ts';
 import { BEFORE_ALL_DEADLINES, type Cursor, type HeapEntries } from '../map/versioned-entries.ts';
-import { type Change, ChangeRecorder } from './change-recorder.ts';
 import { EntryTable } from './entry-table.ts';
-import { Overlay } from './overlay.ts';
-import { SortedOverlay } from './sorted-overlay.ts';
+import { MergedCursor, MergedKeys } from './merged-cursor.ts';
+import { type Change, ChangeRecorder, Overlay } from './overlay.ts';
 import { DELETED, type IndexBuilder, type ViewEntries } from './table-access.ts';
 
 /** The object that owns the entries. They are a plain collection while it is small, and else an Overlay. */
 export interface TableHost<K, V> {
   entries(): ViewEntries<K, V>;
   replace(next: ViewEntries<K, V>): void;
-  /** See Follow in table-access.ts. */
-  follow?(next: ViewEntries<K, V>): IndexBuilder<K> | undefined;
+  /** Creates the builder for `next`, which is the very object that the view uses after the switch. */
+  indexBuilder?(next: ViewEntries<K, V>): IndexBuilder<K> | undefined;
 }
 
-/** The number of entries or changes that one step handles. */
+/** The number of entries or changes in one step. Steps must be short: see protocol.md#tables. */
 const STEP_ITEMS_MAX = 256;
 
 /** Returns the kind of overlay that suits `added`. */
@@ -55,13 +56,13 @@ export class OverlayRebase<K, V> implements Rebase {
     const next = table === undefined ? empty : overlayOn(empty, new EntryTable(table));
     if (table === undefined) yield* fill(next, this.#atMark!);
     this.#atMark = undefined;
-    const follower = host.follow?.(next);
-    yield* follower?.build() ?? [];
-    yield* catchUp(this.#recorder, next, follower);
+    const builder = host.indexBuilder?.(next);
+    yield* builder?.build() ?? [];
+    yield* catchUp(this.#recorder, next, builder);
     // Do not yield between catching up and the switch. An open undo scope refers to the old entries.
     if (this.#recording() !== old || old.isSpeculating) return;
     host.replace(next);
-    follower?.switchOver();
+    builder?.switchOver();
     for (const later of old.recorders.splice(0)) if (later !== this.#recorder) attach(host, later);
   }
 
@@ -100,7 +101,7 @@ function attach<K, V>(host: TableHost<K, V>, recorder: ChangeRecorder<K>): void 
 function* catchUp<K, V>(
   recorder: ChangeRecorder<K>,
   next: ViewEntries<K, V>,
-  follower: IndexBuilder<K> | undefined,
+  builder: IndexBuilder<K> | undefined,
 ): Iterable<void> {
   let budget = STEP_ITEMS_MAX;
   function* endStep(): Iterable<void> {
@@ -110,7 +111,7 @@ function* catchUp<K, V>(
   }
   while (recorder.size > 0) {
     for (const change of recorder.take()) {
-      for (const _key of replay(change, next, follower)) if (--budget <= 0) yield* endStep();
+      for (const _key of replay(change, next, builder)) if (--budget <= 0) yield* endStep();
       if (--budget <= 0) yield* endStep();
     }
   }
@@ -125,11 +126,11 @@ function* fill<K, V>(next: ViewEntries<K, V>, cursor: Cursor<K, V>): Iterable<vo
 
 const NO_STEPS: readonly undefined[] = [];
 
-/** Applies a recorded change. Returns the steps that report a deleted range to the follower. */
+/** Applies a recorded change. Returns the steps that report a deleted range to the builder. */
 function replay<K, V>(
   change: Change<K>,
   next: ViewEntries<K, V>,
-  follower: IndexBuilder<K> | undefined,
+  builder: IndexBuilder<K> | undefined,
 ): Iterable<void> {
   switch (change.kind) {
     case 'key': {
@@ -137,15 +138,15 @@ function replay<K, V>(
       if (row === DELETED) next.delete(key);
       else if (next instanceof Overlay) next.setRow(key, row);
       else next.set(key, row.value as V, row.version, row.deadline);
-      follower?.changed(key);
+      builder?.changed(key);
       return NO_STEPS;
     }
     case 'clear':
       next.clear();
-      follower?.cleared();
+      builder?.cleared();
       return NO_STEPS;
     case 'ranks':
-      return deleteRanks(next as RankedEntries<K, V>, change.from, change.to, follower);
+      return deleteRanks(next as RankedEntries<K, V>, change.from, change.to, builder);
   }
 }
 
@@ -153,12 +154,59 @@ function* deleteRanks<K, V>(
   next: RankedEntries<K, V>,
   from: number,
   to: number,
-  follower: IndexBuilder<K> | undefined,
+  builder: IndexBuilder<K> | undefined,
 ): Iterable<void> {
-  const before = follower && next.cursor();
+  const before = builder && next.cursor();
   next.deleteRanks(from, to);
   if (before === undefined) return;
   before.boundary = from;
   while (before.boundary < to && before.advance(BEFORE_ALL_DEADLINES))
-    yield follower?.changed(before.key);
+    yield builder?.changed(before.key);
+}
+
+/** The overlay of a sorted map, which adds ranks and ranges across the table and the added keys. */
+class SortedOverlay<K, V>
+  extends Overlay<K, V, SortedEntries<K, V>>
+  implements RankedEntries<K, V>
+{
+  override cursor(): RankedCursor<K, V> {
+    return this.rangeCursor(FULL_RANGE, true);
+  }
+
+  rangeCursor(range: KeyRange, outlivesChanges: boolean): RankedCursor<K, V> {
+    const { rows, added } = this;
+    if (rows === undefined) return added.rangeCursor(range, outlivesChanges);
+    const keys = outlivesChanges
+      ? new MergedKeys(rows.snapshot(), added.snapshot())
+      : new MergedKeys(rows, added.root);
+    return new MergedCursor(keys, range);
+  }
+
+  storedKey(key: K): K {
+    const { rows } = this;
+    const entry = rows?.table.findSorted(key) ?? -1;
+    if (entry < 0 || rows!.row(entry) === DELETED) return this.added.storedKey(key);
+    return rows!.table.key(entry) as K;
+  }
+
+  rank(key: K): number | undefined {
+    const { rows, added } = this;
+    if (rows === undefined) return added.rank(key);
+    if (!this.has(key)) return undefined;
+    return new MergedKeys(rows, added.root).countWhile((other) => compareKeys(other, key) < 0);
+  }
+
+  deleteRanks(from: number, to: number): void {
+    if (from >= to) return;
+    const { rows, added } = this;
+    if (rows === undefined) added.deleteRanks(from, to);
+    else {
+      const keys = new MergedKeys(rows, added.root);
+      const addedFrom = keys.addedBefore(from);
+      const addedTo = keys.addedBefore(to);
+      rows.delete(rows.select(from - addedFrom), rows.select(to - addedTo));
+      added.deleteRanks(addedFrom, addedTo);
+    }
+    this.record({ kind: 'ranks', from, to });
+  }
 }

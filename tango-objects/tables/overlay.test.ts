@@ -75,7 +75,7 @@ class Comparison {
       replace: (next: Entries) => {
         this.#entries = next;
       },
-      follow: (next: Entries) => this.#follow(next),
+      indexBuilder: (next: Entries) => this.#indexBuilder(next),
     };
     this.#hooks = new EntryTableHooks(host, TABLE_BYTES_MAX, () => random.below(2 ** 30));
     // Ascending deadlines make whole blocks due together.
@@ -178,8 +178,8 @@ class Comparison {
     for (let i = this.#random.below(60); i > 0; i--) yield;
   }
 
-  /** Tracks the versions of the new entries only through the calls that a follower receives. */
-  #follow(next: Entries): IndexBuilder<unknown> {
+  /** Tracks the versions of the new entries only through the calls that a builder receives. */
+  #indexBuilder(next: Entries): IndexBuilder<unknown> {
     const versionsOf = (entries: Entries) =>
       new Map(mapCursor(entries.cursor(), ({ key, version }) => [keyIdOf(key), version] as const));
     let versions = new Map<unknown, number>();

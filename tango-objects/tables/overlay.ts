@@ -4,18 +4,16 @@
  * map/versioned-entries.ts documents the methods.
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
+import { TextWindow } from '../../runtime/objects/values/text-window.ts';
 import { encodeToRange } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
 import { isRanked } from '../map/ranked-cursor.ts';
 import { type Cursor, type HeapEntries, NEVER } from '../map/versioned-entries.ts';
-import type { Change, ChangeRecorder } from './change-recorder.ts';
 import type { EntryTable } from './entry-table.ts';
-import { HotEntries } from './hot-entries.ts';
-import { RowPacker } from './packed-rows.ts';
+import { PackedRow, RowPacker, type RowPage } from './packed-rows.ts';
 import { RowTree } from './row-tree.ts';
 import { DELETED, type Row, type ViewEntries } from './table-access.ts';
-import { TableCursor } from './table-cursor.ts';
 
 export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   implements ViewEntries<K, V>
@@ -176,5 +174,204 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   #entryToChange(key: K): number {
     const entry = this.rows?.table.find(key) ?? -1;
     return entry >= 0 && this.rows!.row(entry) === DELETED ? -1 : entry;
+  }
+}
+
+/** The size limit. An entry counts with its size in the table, plus ENTRY_BYTES for its decoded form. */
+export const HOT_BYTES_MAX = 8 * 2 ** 20;
+const ENTRY_BYTES = 160;
+/**
+ * Once the cache has overflowed, it admits one entry per this many misses. Keys that are read often still get
+ * in soon, but reads of random keys no longer fill the heap with values that are never read again. The gain
+ * shows in `tangolog bench large-maps --full`, row "get, random keys".
+ */
+const MISSES_PER_ADMISSION = 31;
+const NOT_DECODED = Symbol('not decoded');
+
+class FoundEntry {
+  readonly entry: number;
+  #value: unknown = NOT_DECODED;
+
+  constructor(entry: number) {
+    this.entry = entry;
+  }
+
+  /** Returns the entry's value in the table, and decodes it on the first call. */
+  valueIn(table: EntryTable): unknown {
+    if (this.#value === NOT_DECODED) this.#value = table.value(this.entry);
+    return this.#value;
+  }
+}
+
+/**
+ * One thread's cache of the entries of a table that it reads often. It holds only what the table contains,
+ * which never changes, so changes and rollbacks need not invalidate it. The gain shows in
+ * `tangolog bench large-maps`, row "get, hot keys".
+ */
+class HotEntries {
+  readonly #table: EntryTable;
+  readonly #isSorted: boolean;
+  readonly #byKey = new Map<unknown, FoundEntry>();
+  /** Entries with object keys are cached by number, because a Map compares objects by identity. */
+  readonly #byNumber = new Map<number, FoundEntry>();
+  #bytes = 0;
+  #missesPerAdmission = 1;
+  #misses = 0;
+
+  constructor(table: EntryTable, isSorted = false) {
+    this.#table = table;
+    this.#isSorted = isSorted;
+  }
+
+  /** Returns the table's entry for a key, or undefined if there is none. */
+  find(key: unknown): FoundEntry | undefined {
+    return this.#byKey.get(key) ?? this.#findInTable(key);
+  }
+
+  #findInTable(key: unknown): FoundEntry | undefined {
+    const table = this.#table;
+    const entry = this.#isSorted ? table.findSorted(key) : table.find(key);
+    if (entry < 0) return undefined;
+    const isObject = typeof key === 'object';
+    const cached = isObject ? this.#byNumber.get(entry) : undefined;
+    if (cached !== undefined) return cached;
+    const found = new FoundEntry(entry);
+    if (!this.#admit(table.starts[entry + 1] - table.starts[entry] + ENTRY_BYTES)) return found;
+    if (isObject) this.#byNumber.set(entry, found);
+    else this.#byKey.set(key, found);
+    return found;
+  }
+
+  /** Decides whether to cache an entry, and empties the cache if the entry does not fit. */
+  #admit(bytes: number): boolean {
+    if (++this.#misses < this.#missesPerAdmission || bytes > HOT_BYTES_MAX) return false;
+    this.#misses = 0;
+    if (this.#bytes + bytes > HOT_BYTES_MAX) {
+      this.#byKey.clear();
+      this.#byNumber.clear();
+      this.#bytes = 0;
+      this.#missesPerAdmission = MISSES_PER_ADMISSION;
+    }
+    this.#bytes += bytes;
+    return true;
+  }
+}
+
+/**
+ * Iterates in insertion order: over the live entries of a table, and then over the added keys.
+ *
+ * The cursor keeps the table in memory. It decodes a key or a value only when that field is read.
+ */
+class TableCursor<K, V> implements Cursor<K, V> {
+  deadline = NEVER;
+  readonly #rows: RowTree;
+  readonly #added: Cursor<K, V>;
+  readonly #window: TextWindow;
+  #next = 0;
+  /** The current entry of the table, or -1 once the cursor has reached the added keys. */
+  #entry = -1;
+  /** The current content, or undefined if it is in the table. */
+  #row: Row | undefined;
+
+  /** Both arguments must be snapshots. */
+  constructor(rows: RowTree, added: Cursor<K, V>) {
+    this.#rows = rows;
+    this.#added = added;
+    this.#window = new TextWindow(rows.table.bytes);
+  }
+
+  get key(): K {
+    return this.#entry < 0
+      ? this.#added.key
+      : (this.#rows.table.key(this.#entry, this.#window) as K);
+  }
+
+  get value(): V {
+    return (
+      this.#row === undefined ? this.#rows.table.value(this.#entry, this.#window) : this.#row.value
+    ) as V;
+  }
+
+  get version(): number {
+    return this.#row?.version ?? this.#rows.table.version(this.#entry);
+  }
+
+  advance(now: number): boolean {
+    const rows = this.#rows;
+    const { table } = rows;
+    for (let entry = rows.nextLive(this.#next, 1); entry < table.size; ) {
+      this.#row = rows.row(entry);
+      this.deadline = this.#row?.deadline ?? table.deadline(entry);
+      if (this.deadline > now) {
+        this.#entry = entry;
+        this.#next = entry + 1;
+        return true;
+      }
+      entry = rows.nextLive(entry + rows.dueRun(entry, 1, now), 1);
+    }
+    this.#next = table.size;
+    this.#entry = -1;
+    this.#row = this.#added;
+    if (!this.#added.advance(now)) return false;
+    this.deadline = this.#added.deadline;
+    return true;
+  }
+}
+
+/** A deletion has DELETED as its row. */
+export type Change<K> =
+  | { readonly kind: 'key'; readonly key: K; readonly row: Row }
+  | { readonly kind: 'ranks'; readonly from: number; readonly to: number }
+  | { readonly kind: 'clear' };
+
+/** Consecutive overwrites whose rows fill [start, end) of a page. The rows contain their keys. */
+interface PackedRun {
+  readonly kind: 'run';
+  readonly page: RowPage;
+  readonly start: number;
+  end: number;
+}
+
+/** Collects the changes that a view makes after a mark, so that a rebase can apply them again. */
+export class ChangeRecorder<K> {
+  /** The number of changes that were added and not yet removed. Read-only outside this class. */
+  size = 0;
+  #items: (Change<K> | PackedRun)[] = [];
+
+  add(change: Change<K>): void {
+    this.size++;
+    this.#items.push(change);
+  }
+
+  addPacked({ page, start, end }: PackedRow): void {
+    this.size++;
+    const last = this.#items.at(-1);
+    if (last?.kind === 'run' && last.page === page && last.end === start) last.end = end;
+    else this.#items.push({ kind: 'run', page, start, end });
+  }
+
+  /** Removes all changes, and returns them in order. */
+  take(): Iterable<Change<K>> {
+    const items = this.#items;
+    this.clear();
+    return changesIn(items);
+  }
+
+  clear(): void {
+    this.#items = [];
+    this.size = 0;
+  }
+}
+
+function* changesIn<K>(items: readonly (Change<K> | PackedRun)[]): Iterable<Change<K>> {
+  for (const item of items) {
+    if (item.kind !== 'run') yield item;
+    else {
+      for (let at = item.start; at < item.end; ) {
+        const row = new PackedRow(item.page, at);
+        yield { kind: 'key', key: row.key as K, row };
+        at = row.end;
+      }
+    }
   }
 }

@@ -1,7 +1,8 @@
 /**
  * Stores the overwritten entries of a table as bytes, many to a page, so that they need no heap objects.
  * Under steady overwrites, V8 would otherwise copy and mark several objects for each entry, and its helper
- * threads would take the cores from the application's threads.
+ * threads would take the cores from the application's threads. The gain shows in
+ * `tangolog bench large-maps --full`, row "overwrites, writer pause".
  *
  *   row   key length · value length · version · deadline · key · value
  *

@@ -9,13 +9,16 @@
 import { NEVER } from '../map/versioned-entries.ts';
 import type { EntryTable } from './entry-table.ts';
 import { PackedRow, RowPage } from './packed-rows.ts';
-import { type ChangedRows, DELETED, type Row } from './table-access.ts';
+import { DELETED, type Row } from './table-access.ts';
 import { BLOCK_BITS } from './table-layout.ts';
 
 const SLOT_BITS = 5;
 const SLOTS = 2 ** SLOT_BITS;
 const SLOT_MASK = SLOTS - 1;
-/** nextLive() checks this many entries one by one before it searches by rank. */
+/**
+ * nextLive() checks this many entries one by one before it searches by rank. The gain shows in
+ * `tangolog bench structures`, row "changed table".
+ */
 const LINEAR_SEARCH_MAX = 8;
 
 /** Called for a due entry. Returns false to stop the visit. */
@@ -59,7 +62,7 @@ class RowNode {
 
 const EMPTY_SLOTS: readonly Slot[] = Array.from({ length: 2 * SLOTS }, () => undefined);
 
-export class RowTree implements ChangedRows {
+export class RowTree {
   readonly table: EntryTable;
   /** Each slot of the root covers 2^#shift entries. In a leaf, the shift is 0. */
   readonly #shift: number;
@@ -189,18 +192,9 @@ export class RowTree implements ChangedRows {
     return this.select(this.liveBefore(from) - (step < 0 ? 1 : 0));
   }
 
-  nextChanged(from: number): number {
-    for (let entry = from; entry < this.table.size; ) {
-      const shift = this.#unchangedShift(entry);
-      if (shift < 0) return entry;
-      entry = ((entry >> shift) + 1) << shift;
-    }
-    return this.table.size;
-  }
-
   /**
    * Returns how many entries a cursor may skip, in steps of 1 or -1, starting with an entry that is live and
-   * due. All of them are live and due.
+   * due. All of them are live and due. See `tangolog bench expiry`, row "first read of a backlog".
    */
   dueRun(entry: number, step: number, now: number): number {
     if (this.table.latestAround(entry) > now) return 1;

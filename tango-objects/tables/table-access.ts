@@ -29,21 +29,10 @@ export interface Row {
 /** Replaces the row of an entry that has been deleted. */
 export const DELETED: Row = { value: undefined, version: 0, deadline: Number.POSITIVE_INFINITY };
 
-/** The changes to the entries of one table. */
-export interface ChangedRows {
-  readonly table: NumberedEntries;
-  /** Returns the entry's row, DELETED, or undefined if the entry is unchanged. */
-  row(entry: number): Row | undefined;
-  /** Returns the first entry from `from` on that is overwritten or deleted, or `table.size`. */
-  nextChanged(from: number): number;
-  /** Returns an immutable copy in O(1). */
-  snapshot(): ChangedRows;
-}
-
 /** A view's entries. The plain collections of a small object have neither `rows` nor `added`. */
 export interface ViewEntries<K, V> extends VersionedEntries<K, V> {
   /** Undefined if there is no table. clear() drops the table, and a rollback of clear() brings it back. */
-  readonly rows?: ChangedRows | undefined;
+  readonly rows?: { readonly table: NumberedEntries } | undefined;
   /** The keys that are not in the table. Only read it. */
   readonly added?: VersionedEntries<K, V>;
 }
@@ -63,6 +52,3 @@ export interface IndexBuilder<K> {
   /** Called right AFTER the new entries have become the view's entries. */
   switchOver(): void;
 }
-
-/** Creates the follower for `next`, which is the very object that the view uses after the switch. */
-export type Follow<K> = (next: ViewEntries<K, unknown>) => IndexBuilder<K> | undefined;

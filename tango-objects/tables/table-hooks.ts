@@ -1,14 +1,17 @@
 /** Connects the entries of a map, sorted map or set to the runtime's table hooks (table-state.ts). */
 import type { FrozenBytes, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { slicesOf } from '../../runtime/objects/base/sliced-object.ts';
+import { elementSize } from '../../runtime/objects/base/state-growth.ts';
 import type { Rebase, TableHooks, TableRestoring } from '../../runtime/objects/base/table-state.ts';
+import { contentOf } from '../base/stored-value.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { type Cursor, type HeapEntries, mapCursor } from '../map/versioned-entries.ts';
 import { EntryTable } from './entry-table.ts';
 import { Overlay } from './overlay.ts';
 import { OverlayRebase, overlayOn, type TableHost } from './overlay-rebase.ts';
-import { heapBytes, overwrittenBytes, tableBytes } from './size-estimates.ts';
+import { PackedRow } from './packed-rows.ts';
+import type { RowTree } from './row-tree.ts';
 import { TABLE_BYTES_MAX } from './table-layout.ts';
 import { TableTooLargeError, writeTable } from './table-writer.ts';
 
@@ -59,12 +62,12 @@ export class EntryTableHooks<K, V> implements TableHooks {
   restoringTable(table: Uint8Array): TableRestoring {
     const host = this.#host;
     const next = overlayOn(host.entries().createEmpty(), new EntryTable(table));
-    const follower = host.follow?.(next);
+    const builder = host.indexBuilder?.(next);
     return {
-      steps: follower?.build() ?? [],
+      steps: builder?.build() ?? [],
       end: () => {
         host.replace(next);
-        follower?.switchOver();
+        builder?.switchOver();
       },
     };
   }
@@ -121,4 +124,51 @@ export function sliceOnlyHooks(
     },
     startRebase: () => ({ onto: () => [], cancel: () => {} }),
   };
+}
+
+/** What an entry needs in a table in addition to its size as `[key, value]` in a slice. */
+export const TABLE_ENTRY_BYTES = 13;
+
+/** Enough for an estimate within a tenth, which table-hooks.test.ts checks. */
+const SAMPLES_MAX = 16;
+/** Sampling stops once it has encoded this many bytes, so that large values do not make it slow. */
+const SAMPLED_BYTES_MAX = 64 * 1024;
+/** The fractional parts of its multiples are spread evenly, wherever the sequence stops. */
+const GOLDEN_RATIO = 0.6180339887498949;
+
+type Sample = readonly [key: unknown, stored: unknown];
+
+function heapBytes(entries: HeapEntries<unknown, unknown>): number {
+  return extrapolate(entries.size, (fraction) => sizeOf(entries.sample(fraction)));
+}
+
+/** Estimates the current size of the overwritten entries. */
+function overwrittenBytes(rows: RowTree): number {
+  const { table } = rows;
+  return extrapolate(rows.overwritten, (fraction) => {
+    const entry = rows.selectOverwritten(Math.floor(fraction * rows.overwritten));
+    const row = rows.row(entry);
+    return row instanceof PackedRow ? row.contentBytes : sizeOf([table.key(entry), row?.value]);
+  });
+}
+
+/** Returns the size of `count` average entries of the table. */
+function tableBytes({ table }: RowTree, count: number): number {
+  return count === 0 ? 0 : Math.ceil((table.bytes.length * count) / table.size);
+}
+
+function sizeOf([key, stored]: Sample): number {
+  return elementSize([key, contentOf(stored)]);
+}
+
+/** Estimates the size that entries would have in a table from a sample, in O(1). */
+function extrapolate(count: number, sampleSize: (fraction: number) => number): number {
+  if (count === 0) return 0;
+  let bytes = 0;
+  let taken = 0;
+  for (; taken < Math.min(count, SAMPLES_MAX) && bytes < SAMPLED_BYTES_MAX; taken++) {
+    const fraction = count <= SAMPLES_MAX ? (taken + 0.5) / count : (taken * GOLDEN_RATIO) % 1;
+    bytes += sampleSize(fraction) + TABLE_ENTRY_BYTES;
+  }
+  return Math.ceil((bytes * count) / taken);
 }

@@ -11,11 +11,7 @@
  */
 import { encodeToRange } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import {
-  type EncodedBytes,
-  SHORT_TEXT,
-  SHORT_TEXT_MAX,
-} from '../../runtime/objects/values/value-format.ts';
+import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
 
 /** The number of this layout. */
 export const LAYOUT = 1;
@@ -41,9 +37,6 @@ export const BLOCK_BITS = 10;
 export const TAG_BITS = 5;
 export const TAG_MASK = 2 ** TAG_BITS - 1;
 
-/** Up to this many bytes, a loop copies faster than set(), which needs a subarray. */
-const LOOP_COPY_BYTES_MAX = 128;
-
 const FNV_PRIME = 0x01000193;
 const MIX_PRIME = 0x2c1b3c6d;
 
@@ -56,23 +49,11 @@ export function slotCount(size: number): number {
   return size + (size >> 1) + 1;
 }
 
-/** The reused result of encodeTableKey() for short ASCII strings. */
-const shortKey = { bytes: new Uint8Array(1 + SHORT_TEXT_MAX), start: 0, end: 0 };
-
 /**
  * Encodes a key. Two keys have the same bytes if and only if they are equal. The result is valid only until
  * the next call.
  */
 export function encodeTableKey(key: unknown): EncodedBytes {
-  // Fast path for the most frequent keys.
-  if (typeof key === 'string' && key.length <= SHORT_TEXT_MAX) {
-    const { bytes } = shortKey;
-    let allBits = 0;
-    bytes[0] = SHORT_TEXT | key.length;
-    for (let i = 0; i < key.length; i++) allBits |= bytes[i + 1] = key.charCodeAt(i);
-    shortKey.end = 1 + key.length;
-    if (allBits <= 0x7f) return shortKey;
-  }
   // Role.KEY limits the size in bytes, but the limit of a string key is in characters.
   return encodeToRange(key, 'the key', typeof key === 'string' ? Role.VALUE : Role.KEY, 0);
 }
@@ -98,9 +79,6 @@ export function copyBytes(
   target: Uint8Array,
   at: number,
 ): number {
-  const length = end - start;
-  if (length > LOOP_COPY_BYTES_MAX)
-    target.set(new Uint8Array(source.buffer, source.byteOffset + start, length), at);
-  else for (let i = 0; i < length; i++) target[at + i] = source[start + i];
-  return at + length;
+  target.set(new Uint8Array(source.buffer, source.byteOffset + start, end - start), at);
+  return at + end - start;
 }

@@ -1,4 +1,7 @@
-/** Writes a table in short steps, and copies the unchanged entries of the previous table as bytes. */
+/**
+ * Writes a table in short steps, and copies the unchanged entries of the previous table as bytes.
+ * table-hooks.test.ts checks both promises.
+ */
 import { TangoError } from '../../common/tango-error.ts';
 import { encodeToRange, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';

@@ -40,7 +40,7 @@ export async function upgrade<T extends Tango>(
 ): Promise<void> {
   const steps = checkSteps(given);
   if (isInStep(tango)) {
-    const text = 'upgrade() is called from one of its steps; put all steps in one array';
+    const text = 'upgrade() cannot be called from one of its steps; put all steps in one array';
     throw new TangoError('ERR_UNSUPPORTED', text);
   }
   await tango.sync();

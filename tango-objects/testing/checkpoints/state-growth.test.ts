@@ -279,7 +279,7 @@ test('jobs', () => {
     [job.LATE_ERROR, 'a', text(100), 1, NOW, 'late'],
     [job.FLAG_THREADS, [1], job.ThreadFlag.TERMINATING],
     [job.RECOVER, 1, NOW, []],
-    [job.PAUSE, 1, 2],
+    [job.DRAIN, 1, 2],
   );
   const large = text(2000);
   for (const key of ['c', 'd', 'e', 'f']) view.near([...submit(key, text(100)), undefined, 60_000]);

@@ -1,6 +1,8 @@
 /**
- * The checksums come from running the same operations through the released build that wrote format 2
- * (d4e95d9). The operations use numeric codes, so that the test detects a renumbered constant.
+ * The checksums come from running the same operations through the released builds that wrote format 1
+ * (51ba2f9) and format 2 (d4e95d9).
+ *
+ * The operations use numeric codes, so that the test detects a renumbered constant.
  */
 import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
@@ -11,12 +13,32 @@ import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { applyOperation } from './job-rules.ts';
 import { JobTable } from './job-table.ts';
 
-const test = suite('format 2 of jobs');
+const test = suite('released formats of jobs');
 
-const RELEASED_CHECKSUMS = [841331242, 3812644767, 1938464465];
 const HOUR = 3_600_000;
 
-function randomOperation(random: Random, table: JobTable<number>, now: number): unknown[] {
+function randomFormat1(random: Random, table: JobTable<number>, now: number): unknown[] {
+  const pick = <T>(...values: T[]): T => values[random.below(values.length)];
+  const key = `${random.below(8)}`;
+  const worker = (1 + random.below(3)) * 2 ** 20 + random.below(2);
+  const job = table.get(key);
+  const run = [key, job?.number ?? 0, (job?.attempt ?? 0) - pick(0, 0, 0, 1)];
+  const dueAt = now + pick(0, 0, 50, HOUR);
+  const add = [0, key, now, dueAt, random.below(2), random.below(3), pick(0, 10, 2 * HOUR)];
+  return pick<unknown[]>(
+    add,
+    [...add, pick(100, HOUR)],
+    [1, worker, now],
+    [1, worker, now],
+    [2, ...run, now],
+    [3, ...run, now, `error ${now}`],
+    [4, ...run],
+    pick<unknown[]>([5, key], [7, 3, pick(2, 3)]),
+    [6, worker, now, Array.from({ length: 8 }, (_, i) => `${i}`)],
+  );
+}
+
+function randomFormat2(random: Random, table: JobTable<number>, now: number): unknown[] {
   const pick = <T>(...values: T[]): T => values[random.below(values.length)];
   const [key, thread] = [`${random.below(8)}`, 1 + random.below(3)];
   const running = [...table.list('running')];
@@ -47,23 +69,48 @@ function randomOperation(random: Random, table: JobTable<number>, now: number): 
   );
 }
 
-test('operations replay to byte-for-byte the same states as in the released build', () => {
-  const checksums = RELEASED_CHECKSUMS.map((_, seed) => {
-    const random = new Random(seed + 1);
-    let table = new JobTable<number>();
-    let checksum = 0;
-    for (let step = 0, now = 0; step < 1500; step++, now += 20) {
-      if (random.chance(0.04)) now += random.chance(0.6) ? HOUR : -HOUR;
-      applyOperation(table, randomOperation(random, table, now) as never);
-      const states = [...table.states()];
-      checksum = crc32(encodeValue(states, 'the state'), checksum);
-      if (step % 100 !== 0) continue;
-      table = new JobTable<number>();
-      for (const state of states) table.restore(state);
-    }
-    return checksum;
+/** Applies random operations, with a restore now and then, and returns a checksum of all the states. */
+function replay(
+  seed: number,
+  steps: number,
+  step: (random: Random, table: JobTable<number>) => unknown[],
+): number {
+  const random = new Random(seed);
+  let table = new JobTable<number>();
+  let checksum = 0;
+  for (let i = 0; i < steps; i++) {
+    applyOperation(table, step(random, table) as never);
+    const states = [...table.states()];
+    checksum = crc32(encodeValue(states, 'the state'), checksum);
+    if (i % 100 !== 0) continue;
+    table = new JobTable<number>();
+    for (const state of states) table.restore(state);
+  }
+  return checksum;
+}
+
+test('format 1 replays to byte-for-byte the same states as in the released build', () => {
+  const checksums = [1, 2, 3].map((seed) => {
+    let now = 0;
+    return replay(seed, 2000, (random, table) => {
+      const operation = randomFormat1(random, table, now);
+      now += random.chance(0.02) ? HOUR : 20;
+      return operation;
+    });
   });
-  assert.equal(checksums, RELEASED_CHECKSUMS);
+  assert.equal(checksums, [33209111, 2341461755, 476484939]);
+});
+
+test('format 2 replays to byte-for-byte the same states as in the released build', () => {
+  const checksums = [1, 2, 3].map((seed) => {
+    let now = -20;
+    return replay(seed, 1500, (random, table) => {
+      now += 20;
+      if (random.chance(0.04)) now += random.chance(0.6) ? HOUR : -HOUR;
+      return randomFormat2(random, table, now);
+    });
+  });
+  assert.equal(checksums, [841331242, 3812644767, 1938464465]);
 });
 
 test('keepMs does not exempt a job from the limit on failed jobs', () => {

@@ -1,0 +1,90 @@
+/** Measures the reads and the memory that the optimizations in the objects' data structures are for. */
+import { attach, open, type Tango } from '../../../index.ts';
+import type { Experiment } from '../../harness/experiment.ts';
+import { measureRate, rateResult } from '../../harness/measure.ts';
+import { addAll, addEach, collectGarbage } from './elements.ts';
+
+/** Adds `count` elements to an object, and resolves to a round that returns its number of operations. */
+type Case = (tango: Tango, count: number) => Promise<() => number>;
+
+const CASES: Readonly<Record<string, Case>> = {
+  'array keys': async (tango, count) => {
+    const map = await tango.map('m');
+    await fill(count, (n) => map.set(['user', n], n));
+    return () => [...map.keys()].length;
+  },
+  'shrunk map': async (tango, count) => {
+    const map = await tango.map('m');
+    const keys = Array.from({ length: 2 * count }, (_, n) => `key${n % 1000}`);
+    await fill(2 * count, (n) => map.set(`key${n}`, n));
+    await fill(2 * count - 1000, (n) => map.delete(`key${n + 1000}`));
+    return () => keys.filter((key) => map.get(key) !== undefined).length;
+  },
+  list: async (tango, count) => {
+    const list = await tango.list('l');
+    await fill(count, (n) => list.append(n));
+    return () => [...list].length;
+  },
+  'empty ledgers': async (tango, count) => {
+    const ledgers = await tango.ledgers('l');
+    await fill(count, () => ledgers.create());
+    return () => ledgers.list().length;
+  },
+  'get a node': async (tango, count) => {
+    const nodes = await tango.namespace('n');
+    await nodes.create('/a', { host: 'example.org', port: 8080, tags: ['a', 'b'] });
+    return () => Array.from({ length: count }, () => nodes.get('/a').stat.dataLength).length;
+  },
+  'add a cron job': async (tango) => {
+    const jobs = await tango.jobs('j');
+    const options = { key: 'k', cron: '0 3 * * *', timeZone: 'Europe/Berlin' };
+    return () => Array.from({ length: 100 }, (_, n) => jobs.addSync(n, options)).length;
+  },
+  'keys of a table': async (tango, count) => {
+    const map = await tableOf(tango, count);
+    return () => [...map.keys()].length;
+  },
+  'changed table': async (tango, count) => {
+    const map = await tableOf(tango, count);
+    await fill(count / 5, (n) => Promise.all([map.delete(`${5 * n}`), map.set(`${5 * n}+`, 0)]));
+    return () => [...map.values()].length;
+  },
+};
+
+const parameters = {
+  elements: { quick: 500, full: 100_000 },
+  warmUp: { quick: 0, full: 3 },
+  rounds: { quick: 1, full: 7 },
+} as const;
+
+export const experiment: Experiment<typeof parameters> = {
+  name: 'structures',
+  title: 'Data structures',
+  description: 'Rates and memory for which the data structures of the objects are optimized.',
+  parameters,
+  async run({ elements, ...rounds }, report) {
+    for (const [name, prepare] of Object.entries(CASES)) {
+      await using tango = await open({ link: 'direct', compaction: false });
+      await using client = await attach(tango.handle);
+      const before = collectGarbage();
+      const rate = await measureRate(await prepare(client, elements), rounds);
+      const work = { succeeded: rate.operations, threads: 1 };
+      report.add(rateResult(name, 'ops/s', rate, {}), work);
+      const value = collectGarbage() - before;
+      report.add({ name: `${name}, memory`, unit: 'bytes', value, parameters: {} }, work);
+    }
+  },
+};
+
+function fill(count: number, add: (n: number) => Promise<unknown>): Promise<void> {
+  return addAll(addEach(add), count);
+}
+
+/** Opens a sorted map from a checkpoint that another client wrote. At the full size, it is a table. */
+async function tableOf(tango: Tango, count: number) {
+  await using writer = await attach(tango.handle);
+  const map = await writer.sortedMap('m');
+  await fill(count, (n) => map.set(`${n}`, { text: 'x'.repeat(50) }));
+  await writer.forget(await writer.checkpoint());
+  return await tango.sortedMap('m');
+}
