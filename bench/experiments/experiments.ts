@@ -23,6 +23,7 @@ import { experiment as largeMaps } from './objects/large-maps.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
 import { experiment as size } from './objects/size.bench.ts';
+import { experiment as structures } from './objects/structures.bench.ts';
 import { processes } from './process-experiments.ts';
 import { experiment as service } from './service/service.bench.ts';
 import * as transaction from './transaction-experiments.ts';
@@ -74,6 +75,7 @@ export const experiments: readonly Experiment[] = [
   waits,
   dashboard,
   growth,
+  structures,
 ];
 
 export function findExperiment(name: string): Experiment | undefined {

@@ -133,6 +133,7 @@ const RESULTS: Readonly<Record<string, readonly string[]>> = {
     "gap, the sequencer's thread dies",
     "gap, a unit's thread dies",
   ],
+  structures: ['array keys', 'list', 'list, memory', 'get a node', 'changed table'],
   dashboard: ['transactions'],
   growth: CASES.map(({ name }) => name),
   cluster: ETCD_VERSION === undefined ? [] : ['set'],

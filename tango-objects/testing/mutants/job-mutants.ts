@@ -74,10 +74,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
         'Math.min(doubled, Math.max(backoffMs, BACKOFF_MS_MAX))',
       ],
     ],
-    seenBy: [
-      'tango-objects/jobs/format-1-rules',
-      'operations replay to byte-for-byte the same states as in the released',
-    ],
+    seenBy: ['tango-objects/jobs/released-formats', 'format 1 replays to'],
   },
   {
     what: 'a dead thread retains its jobs',

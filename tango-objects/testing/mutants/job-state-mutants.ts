@@ -9,7 +9,7 @@ const TIMING = 'tango-objects/jobs/job-timing';
 export const JOB_STATE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a retry does not hold its group back',
-    file: 'tango-objects/jobs/job-group',
+    file: 'tango-objects/jobs/waiting-jobs',
     edits: [[' && !hasBegun(job) &&', ' &&']],
     seenBy: [TABLE, 'holds its group back only during a run'],
   },
@@ -53,7 +53,7 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
     what: 'format 2 is replayed with the rules of format 3',
     file: 'tango-objects/jobs/job-rules',
     edits: [['operation === stored', 'true']],
-    seenBy: ['tango-objects/jobs/format-2-replay', 'does not exempt a job'],
+    seenBy: ['tango-objects/jobs/released-formats', 'does not exempt a job'],
   },
   {
     what: 'a job runs twice in the repeated hour',

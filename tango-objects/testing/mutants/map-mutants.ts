@@ -51,7 +51,7 @@ export const MAP_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a transaction that skips a backlog of expired keys conflicts only with the first of them',
-    file: 'tango-objects/map/expiry-scan',
+    file: EXPIRY,
     edits: [['this.#remaining === 0', 'false']],
     seenBy: [TEST, 'not both commit'],
   },
