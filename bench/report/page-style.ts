@@ -47,6 +47,7 @@ section { margin-top: 3rem; }
 .heading { display: flex; flex-wrap: wrap; align-items: baseline; justify-content: space-between; }
 .panel { display: flex; flex-direction: column; min-width: 0; margin-top: 1rem; }
 .plot { margin-top: auto; }
+.plot svg { overflow: visible; }
 .across { text-align: right; }
 .plot svg, .plot figure > div { --plot-background: var(--paper); font-size: 12px; }
 .scroll { overflow: auto; max-height: 40rem; margin-top: 1rem; border-bottom: 1px solid var(--rule); }

@@ -128,26 +128,16 @@ function scaleOf(axis: Axis, count: number): Plot.ScaleOptions {
   if (scale === 'linear')
     return { type: scale, domain: [Math.min(min, 0), max || 1], ticks: own ?? count };
   const [low, high] = scale === 'log' ? [min / 1.2, max * 1.2] : [1, Math.max(max, 10)];
-  const digitSets =
-    scale === 'log'
-      ? [
-          [1, 2, 5],
-          [1, 3],
-        ]
-      : [];
-  const candidates = [...digitSets, [1]].map((digits) =>
+  const ticksAt = (...digits: number[]) =>
     POWERS.flatMap((power) => digits.map((digit) => digit * power)).filter(
       (tick) => tick >= low && tick <= high,
-    ),
-  );
-  const round =
-    candidates.find(({ length }) => length <= count + 2) ?? candidates[candidates.length - 1];
+    );
+  const fine = scale === 'log' ? [ticksAt(1, 2, 5), ticksAt(1, 3)] : [];
+  const round = fine.find(({ length }) => length <= count + 2) ?? ticksAt(1);
   const stride = Math.ceil(round.length / (count + 2));
-  return {
-    type: 'log',
-    domain: [low, high],
-    ticks: own ?? round.filter((_, i) => i % stride === 0),
-  };
+  // Plot chooses the ticks of a range that is too narrow for these round values.
+  const spaced = round.length < 2 ? count : round.filter((_, index) => index % stride === 0);
+  return { type: 'log', domain: [low, high], ticks: own ?? spaced };
 }
 
 function axisOf(axis: Axis, { ticks }: Plot.ScaleOptions): Plot.AxisXOptions & Plot.AxisYOptions {
@@ -165,8 +155,8 @@ function show({ name, scale, ticks }: Axis, value: CurvePoint['x']): string {
 
 function tooltipOf({ x, y }: Panel, row: CurvePoint & { readonly name: string }): string {
   const { name, title, min = row.y, max = row.y } = row;
-  const spread = min === max ? '' : ` (${show(y, min)} to ${show(y, max)})`;
-  const values = [`${x.label}: ${show(x, row.x)}`, `${y.label}: ${show(y, row.y)}${spread}`];
+  const spread = min === max ? '' : `Repeats: ${show(y, min)} to ${show(y, max)}`;
+  const values = [`${x.label}: ${show(x, row.x)}`, `${y.label}: ${show(y, row.y)}`, spread];
   return [name, title, ...values].filter(Boolean).join('\n');
 }
 

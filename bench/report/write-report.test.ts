@@ -68,7 +68,7 @@ report('loads nothing, and has the licenses of its script', async () => {
   const html = await reportOf(syntheticRun(shapes.single));
   assert.match(html, /Content-Security-Policy" content="default-src 'none'/);
   assert.not.match(html, /\b(?:src|href|action)="(?!data:)|@import|\bfetch\(|\bimport\(/);
-  for (const name of ['@observablehq/plot', 'd3-scale']) {
+  for (const name of ['@observablehq/plot', 'd3-scale', 'internmap']) {
     assert.match(html, new RegExp(`^${name} [\\d.]+\\s+Copyright`, 'm'));
   }
 });
