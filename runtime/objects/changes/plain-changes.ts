@@ -19,9 +19,8 @@ import {
   hasOwnSlice,
   isDiskFullError,
   type OpenState,
-  type StreamId,
 } from '../records/log.ts';
-import { recordBytes, streamOf, type Update } from '../records/record.ts';
+import { recordBytes, type Update } from '../records/record.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { CallQueue } from './call-queue.ts';
 import type { ChangeCompletion, Outcome } from './change-queue.ts';
@@ -235,20 +234,11 @@ export class PlainChanges {
     const { client, playback, session } = this.#context;
     // This is less exact than client.isTail(), which is safe because #sendUnlessNoOp() checks again.
     const isTail = client.memory.sequencer.isTail(playback.position);
-    if (!isTail) this.#playIfChanged(streamOf(update.object));
+    if (!isTail) playback.tryPlayTo(client.tail());
     if (player.hasEffect(update, operation)) return false;
     // Send the change so that it is rejected, and the caller learns that the session has ended.
     if (session.isOver(generation)) return false;
     return !this.#sharesEntry && !client.flight.isOnStack;
-  }
-
-  /** Plays the log without waiting, if `stream` may have entries that this thread has not played. */
-  #playIfChanged(stream: StreamId): void {
-    const { client, playback } = this.#context;
-    const { sequencer } = client.memory;
-    const tail = client.tail();
-    const next = sequencer.nextCandidate({ has: (one) => one === stream }, playback.position, tail);
-    if (next < tail) playback.tryPlayTo(tail);
   }
 
   /**
