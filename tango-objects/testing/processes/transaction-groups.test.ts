@@ -133,6 +133,22 @@ groups('the groups of two logs lose no update', async () => {
   assert.equal(new Set(maps[0].values()), new Set([40]));
 });
 
+groups('a group that loses rounds repeatedly commits each transaction once', async () => {
+  const map = await first.map<number, number>('lost');
+  let [rounds, lost] = [0, 0];
+  for (; lost < 3 && rounds < 100; rounds++) {
+    let runs = 0;
+    const interrupted = (n = 0): number => {
+      if (++runs === CALLS / 2) second.log.appendSync(new Uint8Array(1));
+      return n + 1;
+    };
+    await Promise.all(times((key) => map.update(key, interrupted)));
+    if (runs > CALLS + 1) lost++;
+  }
+  assert.is(lost, 3);
+  assert.equal(new Set(map.values()), new Set([rounds]));
+});
+
 groups('close() commits the transactions that are waiting for their group', async () => {
   const third = await openShared();
   const map = await third.map<number, number>('closing');
