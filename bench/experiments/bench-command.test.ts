@@ -1,11 +1,11 @@
 import { spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { MEMORY_FOLDER_VARIABLE } from '../stores/memory-folder.ts';
 
@@ -22,11 +22,9 @@ let folder: string;
 let json: string;
 
 bench.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-bench-'));
+  folder = temporaryDirectory();
   json = join(folder, 'results.json');
 });
-
-bench.after.each(() => rmSync(folder, { recursive: true }));
 
 inLongRun(bench)(
   'retains finished results when the whole process group is interrupted',

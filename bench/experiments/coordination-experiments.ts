@@ -2,8 +2,9 @@
  * Experiments on the two services of the Tango paper (section 6.3): TangoZK, a ZooKeeper-like namespace,
  * and TangoBK, a set of BookKeeper-like ledgers.
  */
-import { LEDGER_ENTRIES, LEDGER_ENTRY_BYTES } from '../stores/keyed-calls.ts';
+
 import { NODE_CALLS } from '../stores/node-calls.ts';
+import { LEDGER_ENTRIES, LEDGER_ENTRY_BYTES } from '../stores/store.ts';
 import type { Knobs } from '../workloads/workload.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 

@@ -24,10 +24,8 @@ import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
 import { experiment as size } from './objects/size.bench.ts';
 import { experiment as structures } from './objects/structures.bench.ts';
-import { processes } from './process-experiments.ts';
 import { experiment as service } from './service/service.bench.ts';
 import * as transaction from './transaction-experiments.ts';
-import { ycsb, ycsbProcesses } from './ycsb-experiments.ts';
 
 export const experiments: readonly Experiment[] = [
   mailboxThroughput,
@@ -47,7 +45,7 @@ export const experiments: readonly Experiment[] = [
   object.objectGet,
   object.objectSet,
   object.durableSet,
-  processes,
+  object.processes,
   cluster,
   transaction.objectIncrement,
   transaction.objectThreads,
@@ -68,8 +66,8 @@ export const experiments: readonly Experiment[] = [
   service,
   adapters,
   redis,
-  ycsb,
-  ycsbProcesses,
+  object.ycsb,
+  object.ycsbProcesses,
   corfuStore,
   corfuSmr,
   waits,

@@ -1,6 +1,6 @@
 /**
  * Experiments that repeatedly kill a thread under load and time the recovery. The phases, such as `noticed`
- * and `projected`, are defined at `timesOf` in workloads/failover.ts.
+ * and `projected`, are defined at `Failures` in workloads/failover.ts.
  */
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { Knobs } from '../workloads/workload.ts';

@@ -1,10 +1,11 @@
-/** Experiments in which threads read and write one object. Most compare tangolog with other stores. */
+/** Experiments in which threads or processes read and write objects. Most compare tangolog with other stores. */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MIB } from '../harness/bench-log.ts';
 import { measureCheckedGets } from '../harness/limits.ts';
 import { randomNumbers } from '../harness/random.ts';
-import type { ObjectKind } from '../stores/keyed-calls.ts';
+import type { ObjectKind } from '../stores/store.ts';
 import { ENTRIES } from '../workloads/clients/view-client.ts';
 import { TrialFolder } from '../workloads/trial-log.ts';
 import type { Knobs } from '../workloads/workload.ts';
@@ -317,7 +318,7 @@ const READS = { writeRatio: 0 };
  * and take', one thread pushes while another shifts, and 'jobs: add and work' does the same with jobs. In
  * 'lock: handed on' and 'counter: add, both', two threads use the same object.
  */
-export const CASES: Readonly<Record<string, ObjectCase>> = {
+const CASES: Readonly<Record<string, ObjectCase>> = {
   'set: add, delete': { object: 'set', knobs: WRITES, windows: ALL_WINDOWS },
   'set: has': { object: 'set', knobs: READS, windows: READ_WINDOWS },
   'list: append': { object: 'list', knobs: WRITES, windows: ALL_WINDOWS },
@@ -395,3 +396,83 @@ export const objects = pointsExperiment({
     });
   },
 });
+
+const NANOSECONDS_PER_US = 1000;
+
+/** The results that are reported for each point. */
+const RESULTS = [
+  { name: 'warm', unit: 'calls/s' },
+  { name: 'cold', unit: 'calls/s', figure: 'cold_rate_per_s' },
+  { name: 'longest call, warm', unit: 'ns', figure: 'latency_max_us', factor: NANOSECONDS_PER_US },
+  {
+    name: 'longest call, cold',
+    unit: 'ns',
+    figure: 'cold_latency_max_us',
+    factor: NANOSECONDS_PER_US,
+  },
+  { name: 'RSS', unit: 'MiB', figure: 'rss_bytes', factor: 1 / MIB },
+] as const;
+
+/** The experiment on processes that share a directory, compared with lmdb and SQLite. */
+export const processes = pointsExperiment({
+  name: 'processes',
+  title: 'Processes that share a directory',
+  description: 'Updates and reads by several processes, compared with lmdb and SQLite.',
+  parameters: {
+    processes: { quick: 2, full: 4 },
+    /** Additional numbers of processes for unsynced updates with a window of 1. */
+    fewerProcesses: { quick: [], default: [], full: [1, 2] },
+    windows: { quick: [1], default: [1], full: [1, 64] },
+    durabilities: { quick: ['later'], full: ['disk', 'later'] },
+    reads: { quick: true, default: false, full: true },
+    /** tangolog always has the workload's warm-up of 11 s. The peers are mostly native code. */
+    peerWarmUpMs: { quick: 2000, default: 2000, full: 11_000 },
+    seconds: { quick: 0.1, default: 1.5, full: 3 },
+    repeats: { quick: 1, full: 1 },
+  },
+  rows({ processes: count, fewerProcesses, windows, durabilities, reads, peerWarmUpMs: warmUpMs }) {
+    const update = { operation: 'update', processes: count, durability: 'later', window: 1 };
+    const points: Knobs[] = [
+      ...durabilities.flatMap((durability) =>
+        windows.map((window) => ({ ...update, durability, window })),
+      ),
+      ...fewerProcesses.map((fewer) => ({ ...update, processes: fewer })),
+      ...(reads ? [{ ...update, operation: 'read', durability: 'disk' }] : []),
+    ];
+    return RESULTS.flatMap((result) =>
+      points.map((knobs): Row => {
+        const workload = 'processes';
+        const peerIn = (store: string) => ({ workload, knobs: { ...knobs, store, warmUpMs } });
+        const peers = { lmdb: peerIn('lmdb'), sqlite: peerIn('sqlite') };
+        return { ...result, parameters: knobs, workload, knobs, peers };
+      }),
+    );
+  },
+});
+
+export const ycsb = experimentOf('ycsb', 'threads', 'memory');
+export const ycsbProcesses = experimentOf('ycsb-processes', 'processes', 'later');
+
+/** YCSB's core workloads, by threads and by processes, compared with lmdb and SQLite. */
+function experimentOf(name: string, clientsAs: string, durability: string) {
+  return pointsExperiment({
+    name,
+    title: `YCSB by ${clientsAs}`,
+    description: `YCSB's core workloads A to F by ${clientsAs}, compared with lmdb and SQLite.`,
+    parameters: {
+      mixes: { quick: ['a'], full: ['a', 'b', 'c', 'd', 'e', 'f'] },
+      clients: { quick: 1, full: 2 },
+      records: { quick: 100, default: 1000, full: 10_000 },
+      warmUpMs: { quick: 0, default: 1000, full: 5000 },
+      repeats: { quick: 1, full: 1 },
+    },
+    rows: ({ mixes, clients, records, warmUpMs }) =>
+      mixes.map((mix): Row => {
+        const parameters = { mix, clients, records, durability };
+        const knobs = { ...parameters, clientsAs, warmUpMs };
+        const pointIn = (store: string) => ({ workload: 'ycsb', knobs: { ...knobs, store } });
+        const peers = { lmdb: pointIn('lmdb'), sqlite: pointIn('sqlite') };
+        return { name: 'YCSB', unit: 'operations/s', parameters, ...pointIn('tangolog'), peers };
+      }),
+  });
+}

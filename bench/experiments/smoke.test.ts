@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -6,13 +6,20 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ETCD_VERSION } from '../../runtime/cluster/testing/etcd-cluster.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
-import { type Experiment, type ExperimentRun, runExperiment } from '../harness/experiment.ts';
+import { ROOT } from '../../tools/docs/test-pages.ts';
+import {
+  type Experiment,
+  type ExperimentRun,
+  type Result,
+  runExperiment,
+} from '../harness/experiment.ts';
+import { objects, STORES } from '../workloads/object-workloads.ts';
+import { rejectionReason } from '../workloads/testing/tiny-trial.ts';
 import { benchCommand } from './bench-command.ts';
 import { experiments, findExperiment } from './experiments.ts';
-import { CASES as OBJECT_CASES } from './object-experiments.ts';
-import { CASES } from './objects/growth-cases.ts';
 
 const smoke = suite('experiments');
 
@@ -29,141 +36,32 @@ const SWEPT = new Set([
   'underWay',
 ]);
 
-/** Returns the names `first, second` for all combinations. An empty `second` yields only `first`. */
-function combine(firsts: readonly string[], seconds: readonly string[]): string[] {
-  return firsts.flatMap((first) =>
-    seconds.map((second) => (second ? `${first}, ${second}` : first)),
-  );
-}
+/** The released results: their columns, by experiment and by name. */
+const RELEASED: Record<string, Record<string, string[]>> = JSON.parse(
+  readFileSync(join(ROOT, 'tools', 'released', 'e32450d-results.json'), 'utf8'),
+);
+/** The stores whose column has another name. */
+const PEER_STORES: Record<string, string> = { 'better-sqlite3': 'sqlite', Redis: 'redis' };
 
-const APPEND_CALLS = ['promise', 'appendSync', 'appendMany', 'callback'];
-const APPENDS = [...combine(APPEND_CALLS, ['', 'copied']), 'appendSync latency'];
-const PHASES = ['terminate() to notice', 'notice to projection', 'projection to append'];
-const PAUSES = ['pause', 'collector in that pause', 'pause without collector'];
-const ENTRIES = ['one change an entry', 'a hundred changes an entry', 'one transaction an entry'];
-
-/** The result names of each experiment. */
-const RESULTS: Readonly<Record<string, readonly string[]>> = {
-  'one-to-one-mailbox-throughput': ['mailbox', 'postMessage'],
-  'ping-pong-mailbox-latency': ['mailboxes, spinning', 'postMessage', 'wait and notify'],
-  'token-throughput': ['tokens'],
-  ycsb: ['YCSB'],
-  'ycsb-processes': ['YCSB'],
-  'append-throughput': APPENDS,
-  'direct-append-throughput': APPENDS,
-  'append-latency': [
-    'three round trips, bare mailboxes',
-    'one round trip, postMessage',
-    'appendSync',
-    'await append',
-  ],
-  'random-read': ['readSync'],
-  playback: ['sync, readnextSync', 'sync, playSync', 'entries()'],
-  failover: ['gap in appends', ...PHASES, 'reconfigure() to projection'],
-  'replace-unit': ['gap in appends', ...PHASES, 'projection to whole chain', 'copied'],
-  'object-get': ['get', 'get, while another sets', 'set, meanwhile'],
-  'object-set': ['set', 'set, then get'],
-  'durable-set': ['set', 'set that does not wait'],
-  processes: ['warm', 'cold', 'longest call, warm', 'longest call, cold', 'RSS'],
-  'co-location': ['append'],
-  'unit-failure': ['append', 'append, longest gap', 'read', 'read, longest gap'],
-  seal: ['seal', 'next projection'],
-  recovery: ['sequencer', 'map from a checkpoint', 'store from disk'],
-  'object-increment': ['increment', 'increment, aborted'],
-  'object-threads': [
-    'from one core to another',
-    'maps of their own',
-    'keys of their own',
-    'one key',
-  ],
-  'first-calls': ['first calls'],
-  'object-transactions': ['read three, write three', 'read three, write three, aborted'],
-  'object-playback': combine(['played', 'opened'], ENTRIES),
-  'object-views': ['set, views at rest', 'set, views read'],
-  'register-views': ['read', 'write, meanwhile', 'read by the clock'],
-  objects: Object.keys(OBJECT_CASES),
-  elements: [...combine(['load', 'checkpoint', 'open'], ['', 'pause']), 'size of the checkpoint'],
-  expiry: [
-    ...combine(['sweep', 'work'], ['', ...PAUSES]),
-    ...combine(['load'], PAUSES),
-    'memory',
-    'first read of a backlog',
-  ],
-  namespace: [
-    'create',
-    'set',
-    'get',
-    'exists',
-    'children',
-    'multi of 2',
-    'move',
-    'set to watch event',
-  ],
-  service: ['requests, cold', 'requests, warm'],
-  ledgers: ['append', 'read'],
-  'plain-loops': ['turn'],
-  size: [
-    ...combine(['reopen', 'load'], ['', 'slowdown']),
-    ...combine(['setSync', 'transaction'], ['', 'sustained', 'overall']),
-    ...['RSS', 'loaded', 'get'],
-  ],
-  'large-maps': [
-    ...combine(['first get'], ['restart', 'new thread', 'new thread, larger map']),
-    ...combine(['overwrites'], ['', 'writer pause', 'reader pause', 'peak RSS']),
-    ...['RSS', 'get, hot keys', 'get, random keys', 'iteration'],
-  ],
-  adapters: ['both'],
-  pool: ['empty task', 'task with a transaction'],
-  redis: ['get', 'set', 'increment', 'job'],
-  'corfu-store': ['multi-get', 'multi-get, reads', 'multi-put', 'multi-put, appends'],
-  'corfu-smr': ['executed'],
-  waits: [
-    'open()',
-    'open(), first object, first change',
-    'join: load the package',
-    'join: attach',
-    'join: first map',
-    'join: first get',
-    'join: all of it',
-    'first get after only writing',
-    'first get of an idle thread',
-    'transactSync in a small log',
-    'gap, nobody dies',
-    'gap, a client dies',
-    "gap, the sequencer's thread dies",
-    "gap, a unit's thread dies",
-  ],
-  structures: ['array keys', 'list', 'list, memory', 'get a node', 'changed table'],
-  dashboard: ['transactions'],
-  growth: CASES.map(({ name }) => name),
-  cluster: ETCD_VERSION === undefined ? [] : ['set'],
-};
-
-smoke('registers every *.bench.ts file under its name', () => {
+smoke('registers every *.bench.ts file and every released experiment under its name', () => {
   const folder = fileURLToPath(new URL('.', import.meta.url));
   const files = readdirSync(folder, { recursive: true }).map((file) => basename(String(file)));
   const names = files.flatMap((file) => /^(.*)\.bench\.[jt]s$/.exec(file)?.[1] ?? []);
   assert.equal(
-    names.filter((name) => findExperiment(name) === undefined),
+    [...names, ...Object.keys(RELEASED)].filter((name) => findExperiment(name) === undefined),
     [],
   );
-  assert.equal(Object.keys(RESULTS).sort(), experiments.map(({ name }) => name).sort());
 });
 
 smoke('runs a named experiment in its own process and writes JSON', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-bench-'));
-  try {
-    const json = join(folder, 'results.json');
-    const { code, text } = await command(['random-read'], { quick: true, json });
-    assert.is(code, 0, text);
-    assert.match(text, /^readSync +\d/m);
-    const { machine, date, results } = JSON.parse(readFileSync(json, 'utf8'));
-    assert.is(machine.date, date);
-    assert.is(results.length, 1);
-    checkRun({ ...results[0], machine });
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  const json = join(temporaryDirectory(), 'results.json');
+  const { code, text } = await command(['random-read'], { quick: true, json });
+  assert.is(code, 0, text);
+  assert.match(text, /^readSync +\d/m);
+  const { machine, date, results } = JSON.parse(readFileSync(json, 'utf8'));
+  assert.is(machine.date, date);
+  assert.is(results.length, 1);
+  checkRun({ ...results[0], machine });
 });
 
 smoke('lists the experiments without running any', async () => {
@@ -185,10 +83,12 @@ smoke('rejects an unwritable file before anything runs', async () => {
   assert.match(text, /^cannot write the results/);
 });
 
-// Skip these on one core, where two threads that spin for each other would run for minutes.
-for (const experiment of availableParallelism() > 1 ? experiments : []) {
+for (const experiment of experiments) {
   if (!experiment.name.includes(process.env.CASE ?? '')) continue;
-  inLongRun(smoke)(`${experiment.name} yields its results`, async () =>
+  // On one core, two threads that spin for each other would run for minutes.
+  const canRun =
+    availableParallelism() > 1 && (experiment.name !== 'cluster' || ETCD_VERSION !== undefined);
+  (canRun ? inLongRun(smoke) : smoke.skip)(`${experiment.name} yields its results`, async () =>
     checkRun(await runQuickly(experiment)),
   );
 }
@@ -211,12 +111,28 @@ function narrowed(experiment: Experiment): Experiment {
   return { ...experiment, parameters: Object.fromEntries(parameters) };
 }
 
+/** Returns the unit, the limit, the parameters, the details and the peers of a result. */
+function columnsOf({ unit, limit, parameters, details, peers }: Result): string[] {
+  const named = Object.entries({ parameters, details, peers }).flatMap(([field, values = {}]) =>
+    Object.keys(values).map((key) => `${field}.${key}`),
+  );
+  return [`unit=${unit}`, ...(limit === undefined ? [] : ['limit']), ...named];
+}
+
+function isOfMissingPeer(column: string): boolean {
+  const peer = column.replace(/^peers\./, '');
+  const store = PEER_STORES[peer] ?? peer;
+  return STORES.some((one) => one === store) && rejectionReason(objects, { store }) !== undefined;
+}
+
 /** Checks only that the results exist and are positive, because a busy machine must not fail the test. */
 function checkRun({ name, results }: ExperimentRun): void {
-  assert.equal(
-    [...new Set(results.map((result) => result.name))].sort(),
-    [...RESULTS[name]].sort(),
-  );
+  assert.ok(results.length > 0, `${name} has results`);
+  for (const [released, columns] of Object.entries(RELEASED[name] ?? {})) {
+    const found = results.filter((result) => result.name === released).flatMap(columnsOf);
+    const missing = columns.filter((column) => !found.includes(column) && !isOfMissingPeer(column));
+    assert.equal(missing, [], `${name} has the result "${released}" with its released columns`);
+  }
   for (const result of results) {
     const { value, limit = 1, ratio = 1, details = {}, peers = {} } = result;
     assert.ok(result.evidence && result.evidence.busyThreads > 0, JSON.stringify(result));

@@ -4,8 +4,7 @@ import * as assert from 'uvu/assert';
 import { findExperiment } from '../experiments/experiments.ts';
 import { PAGE, README } from '../figures.ts';
 import { evidenceOf } from '../harness/evidence.ts';
-import { plansOf } from './read-figures.ts';
-import { quoteFigures, writeFigures } from './write-figures.ts';
+import { plansOf, quoteFigures, writeFigures } from './figures-page.ts';
 
 const figures = suite('figures');
 const page = readFileSync(PAGE, 'utf8');

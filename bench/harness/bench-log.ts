@@ -1,20 +1,25 @@
 /**
- * Opens a log for experiments, with a second client on the calling thread. That client's internals are
+ * Attaches to a log below the public API, with a second client on the calling thread. Its internals are
  * exposed, so the caller can use callbacks, send single requests and block until they complete.
  *
  *   calling thread ── tango.log ─────────▶ ┐
  *        └──────────── link · client ────▶ ┴ actor thread
  */
 
-import { nominalBytes } from '../../actors/log-memory.ts';
+import { LogMemory, nominalBytes } from '../../actors/log-memory.ts';
+import { Attachment } from '../../actors/registrar.ts';
 import { APPEND_SHARE } from '../../runtime/log/append-limit.ts';
 import { trimPrefix } from '../../runtime/log/chain.ts';
+import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
+import { MailboxLink } from '../../runtime/log/mailbox-link.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
+import { repair } from '../../runtime/recovery/repair.ts';
 import type { Tango } from '../../runtime/tango.ts';
+import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
+import { Flight } from '../../shared-memory/flight.ts';
 import { appendAll } from './append-window.ts';
-import { type AttachedLink, attachLink } from './attached-link.ts';
 
 export const MIB = 2 ** 20;
 /** The bytes per storage unit that a continuously trimmed log accumulates between two trims. */
@@ -27,6 +32,40 @@ const TRIMS_PER_LOG = 8;
  */
 const FILLED_SHARE = 0.75;
 
+/** How long disposal waits for operations that are still in flight. */
+const DRAIN_MS_MAX = 5000;
+
+/**
+ * A log client with its internals exposed. The caller can use callbacks instead of promises, and can call
+ * `link.drive()`, which blocks and processes replies until a condition holds.
+ */
+export interface AttachedLink extends AsyncDisposable {
+  readonly link: MailboxLink;
+  readonly client: LogClient;
+}
+
+/** Attaches the calling thread as `attach` does, but returns the link and the client instead of a `Tango`. */
+export async function attachLink(
+  handle: TangoHandle,
+  kind: LinkKind = handle.link,
+): Promise<AttachedLink> {
+  const attachment = await Attachment.register(handle.registrar, () => {});
+  const { thread, incarnation } = attachment.registration;
+  const memory = new LogMemory(handle.buffers);
+  const { times } = handle;
+  const flight = new Flight(memory.threads, thread);
+  const link = new MailboxLink({ memory, kind, flight, thread, incarnation, times, repair });
+  return {
+    link,
+    client: link.client,
+    async [Symbol.asyncDispose]() {
+      await link.drained(DRAIN_MS_MAX);
+      link.leave();
+      await attachment.leave();
+    },
+  };
+}
+
 export interface BenchLog extends AttachedLink {
   readonly tango: Tango;
 }
@@ -36,21 +75,11 @@ export async function openBenchLog(options: OpenOptions): Promise<BenchLog> {
   // Imported lazily, because client threads also import this file and never open a log.
   const { open } = await import('../../runtime/open.ts');
   const tango = await open(options);
-  try {
-    const bench = await attachLink(tango.handle);
-    return {
-      tango,
-      link: bench.link,
-      client: bench.client,
-      async [Symbol.asyncDispose]() {
-        await bench[Symbol.asyncDispose]();
-        await tango.close();
-      },
-    };
-  } catch (error) {
-    await tango.close();
-    throw error;
-  }
+  const bench = await attachLink(tango.handle).catch((error) =>
+    tango.close().then(() => Promise.reject(error)),
+  );
+  const close = () => Promise.resolve(bench[Symbol.asyncDispose]()).then(() => tango.close());
+  return { ...bench, tango, [Symbol.asyncDispose]: close };
 }
 
 /**

@@ -13,7 +13,7 @@ const SEED_MULTIPLIER = 0x9e37_79b1;
  * The exponent that the Yahoo! Cloud Serving Benchmark (YCSB) uses. Among 10,000 keys, key 0 gets about a
  * tenth of the load.
  */
-const ZIPF_EXPONENT = 0.99;
+export const ZIPF_EXPONENT = 0.99;
 
 /** Returns a generator of numbers in [0, 1). Give each client a different non-negative `seed`. */
 export function randomOf(seed: number): () => number {
@@ -37,14 +37,11 @@ export function keysOf(distribution: Distribution, keys: number, seed: number): 
 /** The string keys by index. They are cached, because building a string costs more than a read. */
 const textKeys: string[] = [];
 
-/**
- * Returns the key that a store receives for `index`. A string key is cast to `number`, so that the
- * interfaces of the stores need only one key type.
- */
-export function keyAt(distribution: Distribution, index: number): number {
+/** Returns the key that a store receives for `index`. */
+export function keyAt(distribution: Distribution, index: number): number | string {
   if (distribution !== 'strings') return index;
   textKeys[index] ??= `key${index}`;
-  return textKeys[index] as unknown as number;
+  return textKeys[index];
 }
 
 /** Returns `count` integers in [0, limit). */
@@ -55,18 +52,21 @@ export function randomNumbers(count: number, limit: number, seed = 0): Int32Arra
 
 /**
  * Returns a function that maps a uniform number in [0, 1) to a Zipf-distributed key in [0, keys). Key 0 is
- * the most likely (Gray et al., SIGMOD 1994).
+ * the most likely (Gray et al., SIGMOD 1994). `sum` is the total weight of the keys.
  */
-export function zipfOf(keys: number): (number: number) => number {
-  const weight = (key: number): number => (key + 1) ** -ZIPF_EXPONENT;
-  let sum = 0;
-  for (let key = 0; key < keys; key++) sum += weight(key);
-  const firstTwo = weight(0) + weight(1);
+export function zipfOf(keys: number, sum = weightOf(keys)): (number: number) => number {
+  const firstTwo = 1 + 2 ** -ZIPF_EXPONENT;
   const power = 1 / (1 - ZIPF_EXPONENT);
   const eta = (1 - (2 / keys) ** (1 - ZIPF_EXPONENT)) / (1 - firstTwo / sum);
   return (number) => {
-    if (number * sum < weight(0)) return 0;
+    if (number * sum < 1) return 0;
     if (number * sum < firstTwo) return 1;
     return Math.min(keys - 1, Math.floor(keys * (eta * number - eta + 1) ** power));
   };
+}
+
+function weightOf(keys: number): number {
+  let sum = 0;
+  for (let rank = 1; rank <= keys; rank++) sum += rank ** -ZIPF_EXPONENT;
+  return sum;
 }

@@ -20,9 +20,9 @@ import { withProgress } from '../../common/text/progress.ts';
 import { ENTRY_BYTES_MIN } from '../../runtime/simulation/payloads.ts';
 import { entryFootprint } from '../../shared-memory/entry-layout.ts';
 import { UNIT_BYTES_MIN, unitSizes } from '../../shared-memory/unit-memory.ts';
-import { runLogJob } from './log/log-job.ts';
+import { runLogWorkload } from './log/log-run.ts';
 import { OPENING_BALANCE } from './money/bank.ts';
-import { MONEY_ENTRY_BYTES, runMoneyJob } from './money/money-job.ts';
+import { MONEY_ENTRY_BYTES, runMoneyWorkload } from './money/money-run.ts';
 import { OtherLoad } from './other-load.ts';
 import { formatHeader, summarise } from './run-report.ts';
 import { LINKS, type Link, type LinkReport, type RunOptions } from './stress-run.ts';
@@ -152,7 +152,7 @@ async function runLog(flags: RunFlags): Promise<void> {
       `${window} appends in flight per thread`,
       count(streams, 'shared stream'),
     ],
-    run: (part, stop) => runLogJob({ ...options, ...part }, process.stdout, stop),
+    run: (part, stop) => runLogWorkload({ ...options, ...part }, process.stdout, stop),
     verdict: (entries) =>
       `${grouped(entries)} entries verified on every replica and in every stream`,
     rates: ['appended/s', 'played/s', 'bytes/s'],
@@ -174,7 +174,7 @@ async function runMoney(flags: RunFlags): Promise<void> {
       `${count(flags.accounts, 'account')} with ${OPENING_BALANCE} each`,
       `${count(window, 'transfer')} in flight per thread`,
     ],
-    run: (part, stop) => runMoneyJob({ ...options, ...part }, process.stdout, stop),
+    run: (part, stop) => runMoneyWorkload({ ...options, ...part }, process.stdout, stop),
     verdict: (transfers) =>
       `${count(transfers, 'transfer')} verified, each applied exactly once, and the sum never changed`,
     rates: ['transfers/s'],

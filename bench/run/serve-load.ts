@@ -2,9 +2,9 @@
 import { workerData } from 'node:worker_threads';
 import { attach, type Tango, type TangoHandle } from '../../index.ts';
 import { type Counters, CounterTable } from '../../shared-memory/counters.ts';
-import { serveControl } from './controlled-thread.ts';
+import { ServiceMarks } from '../harness/service-gaps.ts';
+import { serveControl } from '../harness/threads.ts';
 import { recordLatency } from './latencies.ts';
-import { ServiceMarks } from './service-gaps.ts';
 
 /** A load thread's `workerData`. */
 export interface RunThreadData<Workload> {

@@ -19,8 +19,8 @@ import {
   type SimulateOptions,
   type SimulateReport,
   summarise,
+  Totals,
 } from './simulate-report.ts';
-import { Totals } from './totals.ts';
 
 const DEFAULT_SEEDS = 2000;
 

@@ -1,8 +1,13 @@
 /** The output of `tangolog simulate`: its header, progress line, summary and failure message. */
-import type { SeedFailure, SeedOutcome } from '../../actors/simulation/simulate-seeds.ts';
-import { count, humanise } from '../../common/text/numbers.ts';
+
+import {
+  faultsOf,
+  type SeedFailure,
+  type SeedOutcome,
+} from '../../actors/simulation/simulate-seeds.ts';
+import type { Simulation } from '../../actors/simulation/simulation.ts';
+import { count, grouped, humanise, threeDigits } from '../../common/text/numbers.ts';
 import { textTable } from '../../common/text/table.ts';
-import type { Tally, Totals } from './totals.ts';
 
 export interface SimulateOptions {
   /** The first seed. */
@@ -28,10 +33,78 @@ export interface SimulateReport {
   readonly failure: SeedFailure | undefined;
 }
 
+/** How often one kind of fault or rare event occurred. */
+interface Tally {
+  times: number;
+  /** The number of seeds in which it occurred. */
+  seeds: number;
+}
+
+/** FNV-1a, 64 bits. */
+const FNV_OFFSET_BASIS = 0xcbf29ce484222325n;
+const FNV_PRIME = 0x100000001b3n;
+
+/**
+ * Statistics summed over the seeds of a run. A seed runs one or more `Simulation`s, called its worlds. A step
+ * is one simulated event, and a mark is the name under which a world counts a rare event.
+ */
+export class Totals {
+  seeds = 0;
+  /** The number of events in all simulated worlds. */
+  steps = 0;
+  virtualMs = 0;
+  /** The number of seeds that reached the event limit. */
+  cutShort = 0;
+  /** Includes the kinds of fault that never occurred, with a count of zero. */
+  readonly faults = new Map<string, Tally>();
+  /** The rare events. */
+  readonly marks = new Map<string, Tally>();
+  #hash = FNV_OFFSET_BASIS;
+
+  /** The given `marks` are listed even if they never occur. */
+  constructor(marks: readonly string[] = []) {
+    for (const mark of marks) this.marks.set(mark, { times: 0, seeds: 0 });
+  }
+
+  /** A hash of all events, as 16 hexadecimal digits. Identical runs have equal hashes. */
+  get traceHash(): string {
+    return this.#hash.toString(16).padStart(16, '0');
+  }
+
+  add({ worlds, marks, steps, cutShort }: SeedOutcome): void {
+    this.seeds += 1;
+    this.steps += steps;
+    if (cutShort) this.cutShort += 1;
+    for (const simulation of worlds) {
+      this.virtualMs += simulation.now();
+      for (const digit of simulation.traceHash) {
+        const mixed = (this.#hash ^ BigInt(digit.charCodeAt(0))) * FNV_PRIME;
+        this.#hash = BigInt.asUintN(64, mixed);
+      }
+    }
+    tally(this.faults, worlds.map(faultsOf).map(Object.entries));
+    const returned = marks instanceof Map ? marks.entries() : Object.entries(marks ?? {});
+    tally(this.marks, [...worlds.map((simulation: Simulation) => simulation.marks), returned]);
+  }
+}
+
+/** Adds one seed's counts. A seed with several worlds still counts as one seed. */
+function tally(into: Map<string, Tally>, parts: Iterable<[string, number]>[]): void {
+  const seen = new Set<string>();
+  for (const part of parts) {
+    for (const [name, times] of part) {
+      const sum = into.get(name) ?? { times: 0, seeds: 0 };
+      into.set(name, sum);
+      sum.times += times;
+      if (times > 0 && !seen.has(name)) sum.seeds += 1;
+      if (times > 0) seen.add(name);
+    }
+  }
+}
+
 export function formatHeader({ from, seeds, steps }: SimulateOptions): string {
   const last = from + seeds - 1;
-  const which =
-    seeds === 1 ? `seed ${from}` : `seeds ${formatNumber(from)} to ${formatNumber(last)}`;
+  const which = seeds === 1 ? `seed ${from}` : `seeds ${grouped(from)} to ${grouped(last)}`;
   const limit = steps === undefined ? '' : `, at most ${count(steps, 'event')} per seed`;
   return `the whole log in the simulator: ${which}${limit}`;
 }
@@ -39,8 +112,8 @@ export function formatHeader({ from, seeds, steps }: SimulateOptions): string {
 export function describeProgress(totals: Totals, seeds: number, seconds: number): string {
   return [
     `${seconds.toFixed(1)} s`.padStart(8),
-    `${formatNumber(totals.seeds)} of ${count(seeds, 'seed')}`,
-    `${formatNumber(totals.seeds / seconds)} seeds/s`,
+    `${grouped(totals.seeds)} of ${count(seeds, 'seed')}`,
+    `${threeDigits(totals.seeds / seconds)} seeds/s`,
     `${humanise(totals.steps, 'events')}`,
   ].join('   ');
 }
@@ -66,12 +139,12 @@ function formatTotals({ seeds, single }: SimulateOptions, report: SimulateReport
   const { totals, seconds, stoppedEarly } = report;
   const work = [
     count(totals.steps, 'event'),
-    `${formatNumber(totals.virtualMs / 1000)} s of virtual time`,
+    `${threeDigits(totals.virtualMs / 1000)} s of virtual time`,
   ];
   const duration = `in ${humanise(seconds * 1e9, 'ns')}`;
   if (single) return `${work.join(', ')}, ${duration}`;
-  const early = stoppedEarly ? `, stopped early: ${formatNumber(seeds)} were planned` : '';
-  const rate = `${formatNumber(totals.seeds / seconds)} seeds/s`;
+  const early = stoppedEarly ? `, stopped early: ${grouped(seeds)} were planned` : '';
+  const rate = `${threeDigits(totals.seeds / seconds)} seeds/s`;
   return `${count(totals.seeds, 'seed')}, ${work.join(', ')}, ${duration}, ${rate}${early}`;
 }
 
@@ -80,11 +153,7 @@ function tallyTable(head: string, tallies: ReadonlyMap<string, Tally>, single: b
   const rows = [...tallies]
     .filter(([, { times }]) => !single || times > 0)
     .sort(([, a], [, b]) => b.times - a.times)
-    .map(([name, { times, seeds }]) => [
-      name,
-      formatNumber(times),
-      ...(single ? [] : [formatNumber(seeds)]),
-    ]);
+    .map(([name, { times, seeds }]) => [name, grouped(times), ...(single ? [] : [grouped(seeds)])]);
   if (rows.length === 0) return [];
   return [textTable([head, 'times', ...(single ? [] : ['in seeds'])], rows), ''];
 }
@@ -120,8 +189,4 @@ function stackFramesOf(error: unknown): string[] {
   if (!(origin instanceof Error)) return [];
   const frames = origin.stack?.split('\n').filter((line) => /^ +at /.test(line)) ?? [];
   return frames.length === 0 ? [] : ['thrown:', ...frames];
-}
-
-function formatNumber(number: number): string {
-  return number.toLocaleString('en', { maximumFractionDigits: number < 10 ? 3 : 0 });
 }

@@ -9,8 +9,7 @@ import {
   simulate,
   simulateAndReport,
 } from './simulate-command.ts';
-import type { SimulateOptions } from './simulate-report.ts';
-import type { Totals } from './totals.ts';
+import type { SimulateOptions, Totals } from './simulate-report.ts';
 
 const simulation = suite('simulate');
 

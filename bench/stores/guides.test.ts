@@ -17,8 +17,8 @@ import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { onThisMachine, programsOf, unmetClaim } from '../../tools/docs/programs.ts';
 import { ROOT } from '../../tools/docs/test-pages.ts';
 import { isPeerInstalled, loadPeer } from './peer-packages.ts';
-import { findRedis, RedisServer } from './redis-server.ts';
-import { findZooKeeper, startZooKeeper } from './zookeeper-server.ts';
+import { findRedis, startRedis } from './redis.ts';
+import { findZooKeeper, startZooKeeper } from './zookeeper.ts';
 
 const guides = suite('guides');
 
@@ -273,7 +273,7 @@ function testRedis(
 ): void {
   testIf('program' in redis, name, async () => {
     assert.ok('program' in redis);
-    await using server = await RedisServer.start(redis.program, false);
+    await using server = await startRedis(redis.program, false);
     writePrograms('moving-redis');
     const start = `import { FlowProducer, Queue, Worker } from 'bullmq';
       import { Redis } from 'ioredis';

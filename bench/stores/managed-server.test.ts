@@ -1,8 +1,8 @@
-import { existsSync, mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory, thrownBy } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { startServer } from './managed-server.ts';
 
@@ -19,7 +19,7 @@ const VERBOSE_FAILURE = 'printf "%0900d\\n" 1 2; echo bad option --xyz >&2; exit
 const server = suite('managed-server');
 
 function start(command: (socket: string) => readonly string[]) {
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-kept-'));
+  const folder = temporaryDirectory();
   const path = join(folder, 'socket');
   const plan = { name: 'echo', folder, address: { path }, probe: 'PING', readyReply: 'PING' };
   const started = startServer({ ...plan, command: command(path) });
@@ -34,12 +34,8 @@ server('starts a server and removes its folder afterwards', async () => {
 
 server('rejects with the last output of a server that exits immediately', async () => {
   const { folder, started } = start(() => ['sh', '-c', VERBOSE_FAILURE]);
-  try {
-    await started;
-    assert.unreachable('there is no server');
-  } catch (error) {
-    assert.is((error as Error).message, `echo exited: ${'2'.padStart(900, '0')}\nbad option --xyz`);
-  }
+  const { message } = (await thrownBy(started)) as Error;
+  assert.is(message, `echo exited: ${'2'.padStart(900, '0')}\nbad option --xyz`);
   assert.not(existsSync(folder));
 });
 

@@ -1,17 +1,19 @@
 /**
  * Checks that every store behaves as the workload expects. Otherwise their results would not be comparable.
  */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { open } from '../../index.ts';
+import { open, type Tango } from '../../index.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
-import { openAccess } from '../workloads/clients/object-client.ts';
-import { objects, STORES } from '../workloads/objects.ts';
-import { rejectionReason, runTiny } from '../workloads/testing/tiny-trial.ts';
-import { pointOf } from '../workloads/workload.ts';
-import type { ObjectCalls, ObjectKind } from './keyed-calls.ts';
-import { openLocations, type Store } from './open-locations.ts';
+import { type ObjectCalls, objectOf } from '../workloads/clients/object-client.ts';
+import { Resources } from '../workloads/module-calls.ts';
+import { objects, STORES } from '../workloads/object-workloads.ts';
+import { rejectionReason, runTiny, withStore } from '../workloads/testing/tiny-trial.ts';
+import { openStore } from './open-store.ts';
+import { startStore } from './start-store.ts';
+import type { Calls, ObjectKind, StoreName } from './store.ts';
 
 type Use = (one: ObjectCalls, other: ObjectCalls) => Promise<void>;
 
@@ -22,13 +24,9 @@ const AT_ONCE = 10;
 const stores = suite('stores');
 
 for (const store of someOf(STORES, 2)) {
-  const refusal = rejectionReason(objects, { store });
-  if (refusal !== undefined) {
-    console.log(`skipped: ${refusal}`);
-    continue;
-  }
+  const test = withStore(store, stores, stores);
 
-  stores(`${store}: every client reads the writes of all clients`, async () => {
+  test(`${store}: every client reads the writes of all clients`, async () => {
     await withTwo(store, 'map', async (one, other) => {
       for (let number = 0; number < WRITES; number++) {
         const [writer, reader] = number % 2 === 0 ? [one, other] : [other, one];
@@ -39,7 +37,7 @@ for (const store of someOf(STORES, 2)) {
     });
   });
 
-  stores(`${store}: every second write to a set is a deletion`, async () => {
+  test(`${store}: every second write to a set is a deletion`, async () => {
     await withTwo(store, 'set', async (one, other) => {
       for (const number of [0, 1, 2, 3]) {
         await one.write(7, number);
@@ -107,21 +105,17 @@ for (const store of someOf(STORES, 2)) {
   }
 }
 
-async function openLog() {
-  const tango = await open();
-  const next = () => ({ store: 'tangolog', handle: tango.handle, link: 'direct' }) as const;
-  return { next, [Symbol.asyncDispose]: () => tango.close() };
-}
-
 /** Runs `use` with two clients of the same object. */
-async function withTwo(store: Store, object: ObjectKind, use: Use): Promise<void> {
+async function withTwo(store: StoreName, object: ObjectKind, use: Use): Promise<void> {
   const tried = async (): Promise<void> => {
-    const point = pointOf(objects, { store, object, keys: WRITES });
-    await using places = await (store === 'tangolog' ? openLog() : openLocations(store, point));
-    await using one = await openAccess(places.next(), object);
-    await using other = await openAccess(places.next(), object);
-    const [first, second] = [one, other].map(({ awaited, blocking }) => awaited ?? blocking);
-    await use(first as ObjectCalls, second as ObjectCalls);
+    await using resources = new Resources();
+    const tango = (store === 'tangolog' && resources.use(await open())) as Tango;
+    const next = await startStore({ knobs: { store, object }, tango, use: resources.use });
+    const connect = async (): Promise<ObjectCalls> => {
+      const { awaited, blocking } = resources.use(await openStore(next(), object));
+      return objectOf(object, (awaited ?? blocking) as Calls);
+    };
+    await use(await connect(), await connect());
   };
   await within(TEST_MS_MAX, `the calls of ${store}`, tried());
 }

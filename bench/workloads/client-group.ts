@@ -1,13 +1,13 @@
 /** The clients of a trial. They warm up and run the measured load together. */
 
 import type { RunningLoad } from '../define-workload.ts';
-import { processMs } from '../run/service-gaps.ts';
+import { processMs } from '../harness/service-gaps.ts';
 import type { Trial } from '../sweep/trial.ts';
 import type { ClientHost } from './client-host.ts';
 import type { LoadAnswer, LoadRequest } from './client-worker.ts';
 import { type Counts, sumByName } from './evidence.ts';
 import { emptyTotals } from './load-record.ts';
-import type { TrialPlan } from './trial-plan.ts';
+import type { TrialPlan } from './workload.ts';
 
 /**
  * The default warm-up runs rounds until every client has completed `operations`. By then, V8 has optimized

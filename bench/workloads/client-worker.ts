@@ -6,14 +6,12 @@
 import { parentPort } from 'node:worker_threads';
 import type { OpenOptions, Tango, TangoHandle } from '../../index.ts';
 import type { Client } from '../define-workload.ts';
-import { processMs } from '../run/service-gaps.ts';
+import { processMs } from '../harness/service-gaps.ts';
 import { type Counts, difference, statsOf } from './evidence.ts';
-import { watchFailures } from './failed-calls.ts';
-import { isBlocking, paceOf, type RateShare, runLoad } from './load.ts';
-import { LoadRecord, type RecordPlan } from './load-record.ts';
+import { isBlocking, paceOf, type RateShare, runLoad, ThreadTime } from './load.ts';
+import { LoadRecord, type RecordPlan, watchFailures } from './load-record.ts';
 import { explain, Resources } from './module-calls.ts';
-import { ThreadTime } from './thread-time.ts';
-import type { TrialPlan } from './trial-plan.ts';
+import type { TrialPlan } from './workload.ts';
 
 export interface OpenRequest extends Pick<TrialPlan, 'url' | 'knobs'> {
   readonly index: number;

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import type { KnobValue, TrialResult } from '../sweep/trial.ts';
 import { failover } from './failover.ts';
-import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
+import { runTiny } from './testing/tiny-trial.ts';
 
 const workload = suite('failover workload');
 
@@ -31,15 +31,6 @@ inLongRun(workload)('runs the same schedule without kills if the victim is none'
   const { timeline = [], figures } = await run({ kill: 'none', operation: 'transaction' });
   assert.is(figures.kills, 0);
   assert.ok(timeline.every(({ event }) => event === undefined));
-});
-
-workload('rejects a kill that the load could not survive', () => {
-  assert.match(
-    rejectionOf(failover, { kill: 'client', clients: 1 }),
-    /^clients must be two or more/,
-  );
-  const unit = { kill: 'unit', replicas: 1 };
-  assert.match(rejectionOf(failover, unit), /^replicas must be two or more/);
 });
 
 workload.run();

@@ -9,16 +9,33 @@
  * is then replaced. With `handover`, the sequencer is replaced without a kill. With `none`, the same
  * schedule runs without failures and shows the gaps that the machine itself causes.
  */
-import type { Findings } from '../define-workload.ts';
+
+import { setTimeout } from 'node:timers/promises';
+import { LogMemory } from '../../actors/log-memory.ts';
+import { rebuildOf } from '../../actors/next-projection.ts';
+import type { Projection } from '../../actors/projection.ts';
+import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
+import type { Findings, RunningLoad } from '../define-workload.ts';
+import {
+  describeShortChain,
+  injectFault,
+  POLL_MS,
+  unitAloneOnItsThread,
+  untilRecovered,
+  waitWhile,
+} from '../harness/faults.ts';
 import { spreadOf } from '../harness/measure.ts';
+import { longestGap, processMs } from '../harness/service-gaps.ts';
 import type { CLIENTS } from './clients/failover-client.ts';
 import type { TransactionTask } from './clients/transaction-client.ts';
-import { type Death, injectFailures, VICTIMS, type Victim } from './deaths.ts';
 import { choice, entryBytes, range } from './knobs.ts';
 import { appendEntries, appendTaskOf } from './log-workloads.ts';
 import { logBytesFor } from './trial-log.ts';
 import { sumsOf } from './trial-result.ts';
 import { builtIn, checkAtLeast } from './workload.ts';
+
+const VICTIMS = ['sequencer', 'unit', 'client', 'none', 'handover'] as const;
+type Victim = (typeof VICTIMS)[number];
 
 /** Completed operations are counted in intervals of this length. A gap is accurate to two intervals. */
 const INTERVAL_MS = 0.1;
@@ -61,12 +78,12 @@ export const failover = builtIn('failover', {
   async setUp({ knobs, tango, duringLoad, afterLoad }) {
     const { operation, entries: retained, link } = knobs;
     const readTask = await appendEntries(tango, knobs, 0);
-    const deaths: Death[] = [];
-    duringLoad(async (load) => deaths.push(...(await injectFailures(knobs, load))));
+    const failures = new Failures(knobs.kill);
+    duringLoad((load) => failures.inject(knobs, load));
     afterLoad(({ tango: { log }, ended, operations }) => {
       const appended = { append: operations, transaction: Math.min(1, operations), read: 0 };
       checkAtLeast('appends', log.tailSync() - readTask.tail, appended[operation]);
-      return findingsOf(ended, deaths, knobs.kill);
+      return failures.findings(ended);
     });
     if (operation === 'read') return readTask;
     const appends = { ...knobs, streams: 1, batch: 1, call: 'usual', retained };
@@ -81,75 +98,105 @@ export const failover = builtIn('failover', {
   },
 });
 
-function findingsOf(ended: readonly number[], deaths: readonly Death[], kill: Victim): Findings {
-  const { copied, ...times } = timesOf(ended, deaths);
-  const gap = times.gap.length > 0 ? spreadOf(times.gap) : undefined;
-  const figures = {
-    ...(gap && { gap_median_ms: gap.median, gap_max_ms: gap.max }),
-    kills: kill === 'none' || kill === 'handover' ? 0 : deaths.length,
-    ...(copied.length > 0 && { copied_per_s: spreadOf(copied).median }),
-  };
-  const event = kill === 'handover' ? 'sequencer replaced' : `${kill} killed`;
-  const timeline = sumsOf(ended, ROW_MS / INTERVAL_MS).map((operations, row) => {
-    const hasEvent =
-      kill !== 'none' && deaths.some(({ atMs }) => Math.floor(atMs / ROW_MS) === row);
-    return { ms: (row + 1) * ROW_MS, operations, ...(hasEvent && { event }) };
-  });
-  const note = gap
-    ? `A gap is the longest time in which no operation completed, accurate to ${2 * INTERVAL_MS} ms.`
-    : 'The trial ended before the first failure was due: increase --seconds.';
-  return { figures, times, timeline, notes: [note] };
+/** The failures of one trial. All times are in milliseconds, and points in time count from the load's start. */
+class Failures {
+  readonly #kill: Victim;
+  readonly #atMs: number[] = [];
+  readonly #installedMs: number[] = [];
+  /** The time from each kill until the thread has exited. */
+  readonly #noticed: number[] = [];
+  /** The time from the exit, or the start of a handover, until the next projection is installed. */
+  readonly #projected: number[] = [];
+  /** The time from the installation until the chain has all its replicas again. */
+  readonly #whole: number[] = [];
+  /** The entries per second that were copied to the spare. */
+  readonly #copied: number[] = [];
+
+  constructor(kill: Victim) {
+    this.#kill = kill;
+  }
+
+  /** Injects failures until the load ends. Before each failure, waits for the log to recover. */
+  async inject(
+    { killEveryMs, clients }: Record<'killEveryMs' | 'clients', number>,
+    { tango, startMs, endMs, replaceClient }: RunningLoad,
+  ): Promise<void> {
+    const kill = this.#kill;
+    const memory = new LogMemory(tango.handle.buffers);
+    for (let dueMs = startMs + killEveryMs / 2; dueMs < endMs; ) {
+      await setTimeout(Math.max(0, dueMs - processMs()));
+      await untilRecovered(memory);
+      if (processMs() >= endMs) break;
+      this.#atMs.push(processMs() - startMs);
+      dueMs = processMs() + killEveryMs;
+      if (kill === 'client') await replaceClient(clients - 1);
+      if (kill === 'client' || kill === 'none') continue;
+      const target = kill === 'unit' ? unitAloneOnItsThread(memory) : kill;
+      const { atMs, exitedMs, installedMs, next } = await injectFault(tango, memory, target);
+      this.#installedMs.push(installedMs - startMs);
+      if (kill !== 'handover') this.#noticed.push(exitedMs - atMs);
+      this.#projected.push(Math.max(0, installedMs - exitedMs));
+      if (kill !== 'unit') continue;
+      this.#copied.push(await measureRebuild(memory, next));
+      this.#whole.push(processMs() - installedMs);
+    }
+  }
+
+  /** `ended` is the number of operations that completed in each interval. */
+  findings(ended: readonly number[]): Findings {
+    const kill = this.#kill;
+    const starts = this.#atMs.map((ms) => Math.floor(ms / INTERVAL_MS));
+    const hasOperation = (interval: number) => ended[interval] !== 0;
+    // The longest time without a completed operation, up to the next failure.
+    const gap = starts.map(
+      (from, i) => INTERVAL_MS * longestGap(hasOperation, from, starts[i + 1] ?? ended.length),
+    );
+    // The time from the installation until the next operation completes.
+    const resumed = this.#installedMs
+      .map(
+        (ms) =>
+          INTERVAL_MS * ended.findIndex((count, at) => count > 0 && at * INTERVAL_MS >= ms) - ms,
+      )
+      .filter((ms) => ms > 0);
+    const times = {
+      gap,
+      noticed: this.#noticed,
+      projected: this.#projected,
+      resumed,
+      whole: this.#whole,
+    };
+    const gaps = gap.length > 0 ? spreadOf(gap) : undefined;
+    const figures = {
+      ...(gaps && { gap_median_ms: gaps.median, gap_max_ms: gaps.max }),
+      kills: kill === 'none' || kill === 'handover' ? 0 : starts.length,
+      ...(this.#copied.length > 0 && { copied_per_s: spreadOf(this.#copied).median }),
+    };
+    const event = kill === 'handover' ? 'sequencer replaced' : `${kill} killed`;
+    const timeline = sumsOf(ended, ROW_MS / INTERVAL_MS).map((operations, row) => {
+      const hasEvent = kill !== 'none' && this.#atMs.some((ms) => Math.floor(ms / ROW_MS) === row);
+      return { ms: (row + 1) * ROW_MS, operations, ...(hasEvent && { event }) };
+    });
+    const note = gaps
+      ? `A gap is the longest time in which no operation completed, accurate to ${2 * INTERVAL_MS} ms.`
+      : 'The trial ended before the first failure was due: increase --seconds.';
+    return { figures, times, timeline, notes: [note] };
+  }
 }
 
 /**
- * Returns these lists, with one element per failure that has the value. Times are in milliseconds.
- *
- *   gap         the longest time without a completed operation, up to the next failure
- *   noticed     from the kill until the thread has exited
- *   projected   from the exit, or the start of a handover, until the next projection is installed
- *   resumed     from the installation until the next operation completes
- *   whole       from the installation until the chain has all its replicas again
- *   copied      the entries per second that were copied to the spare
+ * Waits until the spare has the dead unit's entries, and resolves to the entries copied per second, or to 0
+ * if there is nothing to copy. `next` is the first projection after the failure.
  */
-function timesOf(completedCounts: readonly number[], deaths: readonly Death[]) {
-  const phases = deaths.map((death, i) => {
-    const { atMs, exitedMs, installedMs, rebuiltMs, copiedPerSecond } = death;
-    const resumed =
-      installedMs === undefined
-        ? undefined
-        : completedCounts.findIndex((count, at) => count > 0 && at * INTERVAL_MS >= installedMs);
-    return {
-      gap: gapAfter(completedCounts, atMs, deaths[i + 1]?.atMs),
-      noticed: exitedMs && exitedMs - atMs,
-      projected: installedMs && Math.max(0, installedMs - (exitedMs ?? atMs)),
-      resumed: resumed && installedMs && resumed * INTERVAL_MS - installedMs,
-      whole: rebuiltMs && installedMs && rebuiltMs - installedMs,
-      copied: copiedPerSecond,
-    };
-  });
-  const valuesOf = (name: keyof (typeof phases)[number]): number[] =>
-    phases.flatMap((durations) => durations[name] ?? []);
-  return {
-    gap: valuesOf('gap'),
-    noticed: valuesOf('noticed'),
-    projected: valuesOf('projected'),
-    resumed: valuesOf('resumed').filter((ms) => ms > 0),
-    whole: valuesOf('whole'),
-    copied: valuesOf('copied'),
-  };
-}
-
-/** Returns the longest time between `fromMs` and `toMs` in which no operation completed. */
-function gapAfter(
-  completedCounts: readonly number[],
-  fromMs: number,
-  toMs = completedCounts.length * INTERVAL_MS,
-): number {
-  let longest = 0;
-  let emptyIntervals = 0;
-  for (let i = Math.floor(fromMs / INTERVAL_MS); i < Math.floor(toMs / INTERVAL_MS); i++) {
-    emptyIntervals = completedCounts[i] === 0 ? emptyIntervals + 1 : 0;
-    longest = Math.max(longest, emptyIntervals);
-  }
-  return longest * INTERVAL_MS;
+async function measureRebuild(memory: LogMemory, next: Projection): Promise<number> {
+  const rebuild = rebuildOf(next);
+  if (rebuild === undefined) return 0;
+  const { slots } = memory.unit(rebuild.unit);
+  const from = Math.max(rebuild.from, memory.unit(rebuild.source).slots.watermark());
+  // Wait for the copy to start. The housekeeper checks for entries to copy ten times per second.
+  await waitWhile(
+    () => slots.stateOf(from) === SlotOutcome.UNWRITTEN && describeShortChain(memory),
+  );
+  const beganMs = processMs();
+  await waitWhile(() => describeShortChain(memory));
+  return ((rebuild.to - from) * 1000) / Math.max(POLL_MS, processMs() - beganMs);
 }

@@ -58,18 +58,6 @@ export function knobsOf({ knobs, standardKnobs = true }: WorkloadDefinition): Kn
   });
 }
 
-/** Returns the value of a numeric knob. */
-export function numberOf({ knobs }: Point, name: string): number {
-  const value = knobs[name];
-  if (typeof value === 'number') return value;
-  throw new UsageError(`${name} must be a number: ${name}=${value}`);
-}
-
-/** Returns the value of a string knob. `W` is the type of its values, which `checkKnobs` has validated. */
-export function wordOf<W extends string>({ knobs }: Point, name: string): W {
-  return knobs[name] as W;
-}
-
 /** Throws a UsageError for the first knob that is missing, unknown or out of range. */
 export function checkKnobs(point: Point, definitions: readonly KnobDefinition[]): void {
   for (const definition of definitions) checkValue(definition, point.knobs[definition.name]);

@@ -55,7 +55,7 @@ export class LoadRecord {
   readonly #kinds: ReadonlyMap<unknown, KindRecord> | undefined;
   readonly #operations: Float64Array;
   #startMs = 0;
-  /** Set if the call that is recorded next has failed. See failed-calls.ts. */
+  /** Set if the call that is recorded next has failed. See `watchFailures`. */
   hasFailed = false;
 
   constructor({ ms, intervalMs, kinds }: RecordPlan, buffer?: SharedArrayBuffer) {
@@ -179,6 +179,37 @@ export class LoadRecord {
       totals.ended[i] = (totals.ended[i] ?? 0) + operations;
     }
   }
+}
+
+/**
+ * Marks the record whenever a call increments `counts.failed`, so that the next recorded call gets no times.
+ *
+ * With several calls in flight, other calls may have completed but not yet been recorded. The mark is then
+ * set in a microtask, which runs AFTER those calls are recorded and BEFORE the call that is about to return.
+ */
+export function watchFailures(
+  counts: Record<string, number>,
+  record: LoadRecord,
+  isConcurrent: boolean,
+): void {
+  let failed = counts.failed;
+  const mark = (): void => {
+    record.hasFailed = true;
+  };
+  const set = (count: number): void => {
+    if (failed === undefined) Object.defineProperty(counts, 'failed', { enumerable: true });
+    const isFailure = count > (failed ?? 0);
+    if (isFailure && isConcurrent) void Promise.resolve().then(mark);
+    else if (isFailure) mark();
+    failed = count;
+  };
+  const enumerable = failed !== undefined;
+  Object.defineProperty(counts, 'failed', {
+    get: () => failed,
+    set,
+    enumerable,
+    configurable: true,
+  });
 }
 
 export interface LoadTotals {

@@ -1,9 +1,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { thrownBy } from '../../shared-memory/testing/fixtures.ts';
 import type { Client } from '../define-workload.ts';
-import { type LoadTime, paceOf, runLoad } from './load.ts';
+import { type LoadTime, paceOf, runLoad, ThreadTime } from './load.ts';
 import type { LoadRecord } from './load-record.ts';
-import { ThreadTime } from './thread-time.ts';
 
 const load = suite('load');
 
@@ -156,12 +156,8 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 1 }]) {
     };
     const client: Client = { call };
     const plan = { endMs: 100, window: 2, pace };
-    try {
-      await runLoad(client, plan, recorder().record, new FakeTime());
-      assert.unreachable('it rejects');
-    } catch (error) {
-      assert.is((error as Error).message, 'the store failed');
-    }
+    const error = await thrownBy(runLoad(client, plan, recorder().record, new FakeTime()));
+    assert.is((error as Error).message, 'the store failed');
   });
 }
 

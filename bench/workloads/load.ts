@@ -7,6 +7,9 @@
  *             wait for earlier calls. A call that has not started when the load ends is not made, and its
  *             latency is the time that it has waited when the last call completes.
  */
+
+import { setImmediate, setTimeout } from 'node:timers/promises';
+import { allocateThreadTable, ThreadTable } from '../../shared-memory/thread-table.ts';
 import type { Client } from '../define-workload.ts';
 import type { LoadRecord } from './load-record.ts';
 
@@ -67,7 +70,9 @@ export async function runLoad(
       : runBlockingPaced(callSync, plan, plan.pace, load);
   }
   if (call === undefined)
-    throw new Error(`a window above 1 needs a client with call: window=${plan.window}`);
+    throw new Error(
+      `a window above 1 needs a client with call: window=${plan.window}; add call to the client, or use --window 1`,
+    );
   return plan.pace === undefined
     ? runAsyncUnpaced(call, plan, load)
     : runAsyncPaced(call, plan, plan.pace, load);
@@ -233,5 +238,58 @@ class CallsInFlight {
       });
     }
     if (this.#failure !== undefined) throw this.#failure.error;
+  }
+}
+
+/** How late an event-loop timer is expected to fire, at most. */
+const TIMER_LATE_MS = 1.5;
+/** How late a sleep is expected to end, at most. The thread spins for this last part of a wait. */
+const WAKE_LATE_MS = 0.15;
+const THREAD_INDEX = 0;
+
+/** The clock of a client thread. A wait sleeps for most of its duration, and then spins to end on time. */
+export class ThreadTime implements LoadTime {
+  readonly #clock: () => number;
+  #excludedMs = 0;
+  /**
+   * A thread table with a single thread, used only for its blocking sleep. No other thread can wake it, so
+   * a sleep always lasts until its deadline.
+   */
+  readonly #table = new ThreadTable(allocateThreadTable(1));
+
+  constructor(clock: () => number = () => performance.now()) {
+    this.#clock = clock;
+  }
+
+  now(): number {
+    return this.#clock() - this.#excludedMs;
+  }
+
+  /**
+   * Runs `work` with the clock stopped, so that it is not measured and the load ends correspondingly later.
+   */
+  runUntimed<T>(work: () => T): T {
+    const startMs = this.#clock();
+    try {
+      return work();
+    } finally {
+      this.#excludedMs += this.#clock() - startMs;
+    }
+  }
+
+  async yieldToEventLoop(): Promise<void> {
+    await setImmediate();
+  }
+
+  async wait(untilMs: number, blocks: boolean): Promise<void> {
+    const timerMs = untilMs - this.now() - TIMER_LATE_MS;
+    if (timerMs >= 1) await setTimeout(timerMs);
+    if (blocks) {
+      const sleepMs = untilMs - this.now() - WAKE_LATE_MS;
+      if (sleepMs > 0) this.#table.sleep(THREAD_INDEX, 0, sleepMs);
+    }
+    while (this.now() < untilMs) {
+      if (!blocks) await setImmediate();
+    }
   }
 }

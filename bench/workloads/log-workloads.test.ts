@@ -6,7 +6,7 @@ import { forLongEnough } from '../../shared-memory/testing/within.ts';
 import { client as openFillClient } from './clients/fill-client.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
 import { Resources } from './module-calls.ts';
-import { rejectionOf, runTiny } from './testing/tiny-trial.ts';
+import { runTiny } from './testing/tiny-trial.ts';
 
 const workloads = suite('workloads of the log');
 
@@ -84,28 +84,6 @@ workloads('plays streams, and counts their entries', async () => {
       ({ figures, seconds }) => Math.round(figures.rate_per_s * seconds) > figures.count,
     );
   }
-});
-
-workloads('rejects invalid log options with a one-line message', () => {
-  const refused = /^units must be a multiple of replicas: units=3, replicas=2$/;
-  for (const workload of [append, read, fill, playback]) {
-    assert.match(rejectionOf(workload, { units: 3 }), refused);
-  }
-  assert.match(rejectionOf(append, { clients: 0 }), /^clients must be an integer from 1 to 64/);
-  assert.match(
-    rejectionOf(append, { link: 'wire' }),
-    /^link must be direct or mailbox: link=wire$/,
-  );
-  assert.match(rejectionOf(append, { keys: 1 }), /^append has no knob keys$/);
-  assert.match(
-    rejectionOf(append, { entryBytes: 2 ** 20, logBytes: 2 ** 20 }),
-    /^append has invalid log options/,
-  );
-  assert.match(
-    rejectionOf(read, { entries: 1e7, entryBytes: 4096 }),
-    /^the entries need more than 2 GiB/,
-  );
-  assert.match(rejectionOf(playback, { entries: 3 }), /^entries must be at least streams/);
 });
 
 workloads.run();

@@ -1,8 +1,7 @@
 /** Workloads on the log itself: appends, reads, fills and stream playback. */
 import type { Tango } from '../../index.ts';
 import { appendAll } from '../harness/append-window.ts';
-import { attachLink } from '../harness/attached-link.ts';
-import { entriesPerTrim, roundRobin } from '../harness/bench-log.ts';
+import { attachLink, entriesPerTrim, roundRobin } from '../harness/bench-log.ts';
 import { type AppendTask, CALLBACK_BATCH } from './clients/append-client.ts';
 import type { FillTask } from './clients/fill-client.ts';
 import { PLAYED_BY, type PlaybackTask } from './clients/playback-client.ts';

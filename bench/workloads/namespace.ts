@@ -3,11 +3,12 @@
  * in a ZooKeeper server.
  */
 import { MessageChannel } from 'node:worker_threads';
-import { processMs } from '../run/service-gaps.ts';
+import { processMs } from '../harness/service-gaps.ts';
 import { NODE_CALLS, type NodeAccess, nodeOf } from '../stores/node-calls.ts';
-import { type NodeLocation, type NodeTask, openNodes, READS } from './clients/node-client.ts';
+import { startStore, storeSettings } from '../stores/start-store.ts';
+import type { Location } from '../stores/store.ts';
+import { type NodeTask, openNodes, READS } from './clients/node-client.ts';
 import { choice, range } from './knobs.ts';
-import { startStore, storeSettings } from './store-locations.ts';
 import { builtIn, checkAtLeast } from './workload.ts';
 
 /** A newly started JVM is slow, so the server needs a long warm-up. */
@@ -43,7 +44,7 @@ export const namespace = builtIn('node', {
   }),
   async setUp(context): Promise<NodeTask> {
     const { operation, burst } = context.knobs;
-    const location = (await startStore<NodeLocation>(context))();
+    const location = (await startStore(context))();
     if (operation !== 'watch') return { ...location, operation, burst };
     const watcher = context.use(await Watcher.open(location));
     // Discard the delays of the warm-up.
@@ -80,7 +81,7 @@ class Watcher implements AsyncDisposable {
     });
   }
 
-  static async open(location: NodeLocation): Promise<Watcher> {
+  static async open(location: Location): Promise<Watcher> {
     const nodes = await openNodes(location, 0);
     await nodes.prepare();
     return new Watcher(nodes);

@@ -40,7 +40,9 @@ export function logBytesFor(
   const logBytes = Math.ceil(LOG_BYTES_MIN + bytes / FILLED_SHARE);
   if (logBytes <= LOG_BYTES_MAX) return logBytes;
   const given = `entries=${entries}, entryBytes=${entryBytes}`;
-  throw new UsageError(`the entries need more than 2 GiB per chain of storage units: ${given}`);
+  throw new UsageError(
+    `the entries need more than 2 GiB per chain of storage units: ${given}; reduce --entries`,
+  );
 }
 
 /**
@@ -63,7 +65,7 @@ export function keysLogBytes(
     logBytes > LOG_BYTES_MAX
       ? 'the keys need a log of more than 2 GiB'
       : `the trial needs ${Math.round(allBytes / MIB)} MiB of memory, which is more than is free`;
-  throw new UsageError(`${problem}: ${given}`);
+  throw new UsageError(`${problem}: ${given}; reduce --keys or --clients`);
 }
 
 /** A temporary folder that is removed when it is disposed of or when the process exits. */

@@ -2,13 +2,8 @@
 import { failover } from './failover.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
 import { namespace } from './namespace.ts';
-import { objects } from './objects.ts';
-import { processes } from './processes.ts';
-import { startup } from './startup.ts';
-import { transactions } from './transactions.ts';
-import { views } from './views.ts';
+import { objects, processes, startup, transactions, views, ycsb } from './object-workloads.ts';
 import type { Workload } from './workload.ts';
-import { ycsb } from './ycsb.ts';
 
 export type { KnobDefinition, Workload } from './workload.ts';
 
@@ -29,6 +24,6 @@ export const workloads: readonly Workload[] = [
 
 export function workloadNamed(name: string): Workload {
   const workload = workloads.find((one) => one.name === name);
-  if (workload === undefined) throw new Error(`unknown workload: workload=${name}`);
+  if (workload === undefined) throw new Error(`there is no such workload: workload=${name}`);
   return workload;
 }

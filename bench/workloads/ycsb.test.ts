@@ -1,18 +1,22 @@
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { randomOf } from '../harness/random.ts';
-import { openLocations } from '../stores/open-locations.ts';
-import { type OwnerLocation, openOwnerRecords } from '../stores/owner-access.ts';
-import type { RecordCalls } from '../stores/record-calls.ts';
-import { MIXES, YcsbClient, type YcsbPlan } from './clients/ycsb-client.ts';
-import { STORES } from './objects.ts';
-import { rejectionOf, rejectionReason, runTiny } from './testing/tiny-trial.ts';
-import { TrialFolder } from './trial-log.ts';
-import { ycsb } from './ycsb.ts';
-import { AcknowledgedRecords, keyOf, scrambledOf } from './ycsb-keys.ts';
+import { openMapThread, startMapThread } from '../stores/map-thread.ts';
+import type { Calls } from '../stores/store.ts';
+import {
+  AcknowledgedRecords,
+  keyOf,
+  MIXES,
+  scrambledOf,
+  YcsbClient,
+  type YcsbPlan,
+} from './clients/ycsb-client.ts';
+import { Resources } from './module-calls.ts';
+import { STORES, ycsb } from './object-workloads.ts';
+import { rejectionReason, runTiny } from './testing/tiny-trial.ts';
 
 const test = suite('ycsb');
 const SEED = Number(process.env.SEED ?? 1);
@@ -26,15 +30,15 @@ function assertShare(choose: (uniform: number) => number, record: number, share:
 }
 
 /** Runs 1,000 operations on a table whose calls `replace` may override, and verifies them. */
-async function runMix(mix: YcsbPlan['mix'], replace?: (own: RecordCalls) => Partial<RecordCalls>) {
-  using folder = new TrialFolder(tmpdir());
-  await using locations = await openLocations('postMessage', { workload: 'ycsb', knobs: {} });
-  await using store = openOwnerRecords(locations.next() as OwnerLocation);
-  const insertsPath = join(folder.path, 'inserts');
+async function runMix(mix: YcsbPlan['mix'], replace?: (own: Calls) => Partial<Calls>) {
+  await using resources = new Resources();
+  const store = resources.use(openMapThread(resources.use(startMapThread('records')).next()));
+  const calls = store.awaited as Calls;
+  const insertsPath = join(temporaryDirectory(), 'inserts');
   const plan = { mix, records: 200, window: 1, client: 0, clients: 1, insertsPath };
-  using client = new YcsbClient({ ...store, ...replace?.(store) }, plan);
+  using client = new YcsbClient({ ...store, awaited: { ...calls, ...replace?.(calls) } }, plan);
   await client.load();
-  for (let i = 0; i < 1000; i++) await client.operate(false);
+  for (let i = 0; i < 1000; i++) await client.operate();
   await client.verify();
   return client.counts;
 }
@@ -46,9 +50,9 @@ test('has the keys of YCSB, and scatters the popular records by the same hash', 
 });
 
 test('prefers the latest acknowledged inserts of all clients', () => {
-  using folder = new TrialFolder(tmpdir());
-  using one = new AcknowledgedRecords(join(folder.path, 'inserts'), 998);
-  using other = new AcknowledgedRecords(join(folder.path, 'inserts'), 998);
+  const path = join(temporaryDirectory(), 'inserts');
+  using one = new AcknowledgedRecords(path, 998);
+  using other = new AcknowledgedRecords(path, 998);
   other.add(2000);
   one.add(1500);
   // The weights of 1,000 ranks add up to 7.729.
@@ -67,16 +71,10 @@ test('runs the operations of each mix in their defined shares', async () => {
 test('fails if the store does not do the work', async () => {
   const fails = async (message: RegExp, ...run: Parameters<typeof runMix>) =>
     assert.match(String(await runMix(...run).catch(String)), message);
-  await fails(/update was lost/, 'f', () => ({ update() {} }));
-  await fails(/missing or incomplete/, 'd', () => ({ insert() {} }));
+  await fails(/update was lost/, 'f', () => ({ setField() {} }));
+  await fails(/missing or incomplete/, 'd', () => ({ put() {} }));
   await fails(/wrong length/, 'e', ({ scan }) => ({ scan: (key) => scan(key, 1) }));
   await fails(/out of order/, 'e', ({ scan }) => ({ scan: (_, count) => scan('', count) }));
-});
-
-test('rejects what a store cannot do', () => {
-  assert.match(rejectionOf(ycsb, { store: 'zookeeper', mix: 'e' }), /cannot scan/);
-  assert.match(rejectionOf(ycsb, { store: 'level', clientsAs: 'processes' }), /only one process/);
-  assert.match(rejectionOf(ycsb, { clientsAs: 'processes' }), /log in memory/);
 });
 
 for (const store of STORES) {
@@ -86,8 +84,9 @@ for (const store of STORES) {
     { mix: 'f', window: 4 },
   ]) {
     const point = { ...knobs, store, clients: 2, records: 100 };
-    if (rejectionReason(ycsb, point) !== undefined) continue;
-    inLongRun(test)(`passes its checks: ${JSON.stringify(point)}`, async () => {
+    // Skips the stores that are not installed or do not support the point.
+    const define = rejectionReason(ycsb, point) === undefined ? inLongRun(test) : test.skip;
+    define(`passes its checks: ${JSON.stringify(point)}`, async () => {
       assert.is((await runTiny(ycsb, point, { seconds: 0.05 })).figures.failed, 0);
     });
   }

@@ -5,7 +5,7 @@
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import { attach, type StreamCursor, type Tango, type TangoHandle } from '../../../index.ts';
-import { serveRequests } from '../../harness/request-thread.ts';
+import { serveRequests } from '../../harness/threads.ts';
 
 export interface ReplicaData {
   readonly handle: TangoHandle;

@@ -16,7 +16,7 @@ import { MIB } from '../../harness/bench-log.ts';
 import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report } from '../../harness/experiment.ts';
 import { rateResult, spreadOf } from '../../harness/measure.ts';
-import { RoundThreads } from '../../harness/round-threads.ts';
+import { RoundThreads } from '../../harness/threads.ts';
 import type { ReplicaData, ReplicaRequest } from './corfu-smr-worker.ts';
 
 const WORKER = new URL(`./corfu-smr-worker${extname(import.meta.url)}`, import.meta.url);

@@ -1,5 +1,5 @@
 /**
- * Measures the key-value store of corfu-store.ts by the number of keys per call (CORFU, NSDI 2012, figure 9).
+ * Measures the key-value store `CorfuStore` by the number of keys per call (CORFU, NSDI 2012, figure 9).
  *
  *   multi-get of k keys: k reads of the log          multi-put of k keys: k + 1 appends
  *
@@ -12,7 +12,7 @@ import { MIB } from '../../harness/bench-log.ts';
 import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { measureRate, rateResult } from '../../harness/measure.ts';
-import { RoundThreads } from '../../harness/round-threads.ts';
+import { RoundThreads } from '../../harness/threads.ts';
 import type { CorfuStoreData, CorfuStoreRequest } from './corfu-store-worker.ts';
 
 const WORKER = new URL(`./corfu-store-worker${extname(import.meta.url)}`, import.meta.url);

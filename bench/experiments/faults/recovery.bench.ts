@@ -11,8 +11,8 @@ import { type OpenOptions, open } from '../../../index.ts';
 import { fillLog, MIB, openBenchLog } from '../../harness/bench-log.ts';
 import { sumOfWork, type Work, watchLog } from '../../harness/evidence.ts';
 import type { Experiment, Result } from '../../harness/experiment.ts';
+import { waitWhile } from '../../harness/faults.ts';
 import { latencySpread, timeMs } from '../../harness/measure.ts';
-import { untilDecided } from '../../run/log-health.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
 import { load, openInNewThread, openObject } from '../objects/elements.ts';
 
@@ -89,7 +89,12 @@ async function timeSequencerReplacements(
   const filled = fillLog(bench, PAYLOAD_BYTES, entries, ids);
   if (filled < entries)
     throw new Error(`the entries do not fit in the log: filled=${filled}, entries=${entries}`);
-  await untilDecided(bench.client.memory);
+  // The hole filler, which advances the decided mark, lags behind a fast load.
+  const { sequencer } = bench.client.memory;
+  const tail = sequencer.tail();
+  await waitWhile(
+    () => sequencer.decidedMark() < tail && `the decided mark is below the tail: tail=${tail}`,
+  );
   const samples: Sample[] = [];
   while (samples.length < rounds) {
     const workOf = watchLog(bench.tango, 1);

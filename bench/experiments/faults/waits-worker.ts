@@ -2,7 +2,7 @@
 import { threadId, workerData } from 'node:worker_threads';
 import { attach, type TangoHandle } from '../../../index.ts';
 import { keysOf } from '../../harness/random.ts';
-import { serveRequests } from '../../harness/request-thread.ts';
+import { serveRequests } from '../../harness/threads.ts';
 
 /**
  * A request to repeat one call for `ms`. If `ms` is infinite, the calls continue until the thread is

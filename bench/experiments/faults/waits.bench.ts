@@ -12,6 +12,7 @@
  * With more threads than cores, the operating system deschedules threads for tens of milliseconds, which
  * also causes gaps. As a control, the experiment measures the same number of periods without a kill.
  */
+
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
@@ -20,10 +21,14 @@ import { LogMemory } from '../../../actors/log-memory.ts';
 import { open, type Tango } from '../../../index.ts';
 import { sumOfWork, type Work, watchLog } from '../../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report, Result } from '../../harness/experiment.ts';
+import {
+  deadline,
+  injectFault,
+  unitAloneOnItsThread,
+  untilRecovered,
+} from '../../harness/faults.ts';
 import { spreadOf, timeMs } from '../../harness/measure.ts';
-import { RequestThread } from '../../harness/request-thread.ts';
-import { RoundThreads } from '../../harness/round-threads.ts';
-import { unitAloneOnItsThread, untilRecovered } from '../../run/log-health.ts';
+import { RoundThreads } from '../../harness/threads.ts';
 import type { AttachingData, StepDurations } from './attaching-worker.ts';
 import { ACCOUNTS, type Wait, type WaitRequest } from './waits-worker.ts';
 
@@ -38,7 +43,7 @@ const RECOVERY_TIMEOUT_MS = 30_000;
  */
 const ACTOR_THREADS = 4;
 /**
- * Headroom in `attachMax` beyond the survivors. The owner and the busy thread need it, and so does a new
+ * Headroom in `attachMax` beyond the survivors. The main thread and the busy thread need it, and so does a new
  * busy thread while the killed thread is still registered.
  */
 const ATTACH_HEADROOM = 8;
@@ -159,15 +164,13 @@ function callsOf(waits: readonly Wait[]): number {
   return waits.reduce((sum, { calls }) => sum + calls, 0);
 }
 
-type InjectFailure = (tango: Tango, memory: LogMemory, busy: BusyThread) => Promise<unknown>;
-
-/** The failures to inject, by their name in the results. */
-const FAILURES: Readonly<Record<string, InjectFailure>> = {
-  'nobody dies': async () => {},
-  'a client dies': (_tango, _memory, busy) => busy.kill(),
-  "the sequencer's thread dies": (tango) => tango.kill('sequencer'),
-  "a unit's thread dies": (tango, memory) => tango.kill(unitAloneOnItsThread(memory)),
-};
+/** The victims, by the name of their failure in the results. */
+const FAILURES = {
+  'nobody dies': 'none',
+  'a client dies': 'client',
+  "the sequencer's thread dies": 'sequencer',
+  "a unit's thread dies": 'unit',
+} as const;
 
 async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promise<void> {
   const cores = availableParallelism();
@@ -180,21 +183,26 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
   const requests = handles.map((): WaitRequest => ({ by: 'transact', ms: deathMs }));
   // Warm up the code before the first kill.
   await survivors.ask(requests);
-  const kinds = Object.entries(FAILURES).map(([name, inject]) => {
-    return { name, inject, gapsMs: [] as number[], work: [] as Work[] };
+  const kinds = Object.entries(FAILURES).map(([name, victim]) => {
+    return { name, victim, gapsMs: [] as number[], work: [] as Work[] };
   });
   const memory = new LogMemory(tango.handle.buffers);
   await using busy = new BusyThread(tango);
+  const kill = async (victim: string): Promise<unknown> => {
+    if (victim === 'none') return;
+    if (victim === 'client') return busy.kill();
+    const target = victim === 'unit' ? unitAloneOnItsThread(memory) : 'sequencer';
+    return injectFault(tango, memory, target, deadline(RECOVERY_TIMEOUT_MS));
+  };
   for (let death = 0; death < deaths; death++) {
     // Interleave the kinds of failure, because the speed of the machine may drift.
-    for (const { inject, gapsMs, work } of kinds) {
-      const deadlineMs = performance.now() + RECOVERY_TIMEOUT_MS;
-      await untilRecovered(memory, () => performance.now() > deadlineMs);
+    for (const { victim, gapsMs, work } of kinds) {
+      await untilRecovered(memory, deadline(RECOVERY_TIMEOUT_MS));
       // Trim the log, so that every recovery has the same amount to copy.
       await tango.forget(await tango.checkpoint());
       await busy.begin(deathMs);
       const workOf = watchLog(tango, cores + 1);
-      const injected = setTimeout(deathMs / 4).then(() => inject(tango, memory, busy));
+      const injected = setTimeout(deathMs / 4).then(() => kill(victim));
       const [waits] = await Promise.all([survivors.ask(requests), injected]);
       gapsMs.push(Math.max(...waits.map(({ ms }) => ms)));
       work.push(workOf(callsOf(waits)));
@@ -211,7 +219,7 @@ async function reportDeaths({ deaths, deathMs }: Values, report: Report): Promis
 class BusyThread implements AsyncDisposable {
   readonly #tango: Tango;
   #error: unknown;
-  #thread: RequestThread<WaitRequest, Wait> | undefined;
+  #thread: RoundThreads<WaitRequest, Wait> | undefined;
 
   constructor(tango: Tango) {
     this.#tango = tango;
@@ -219,9 +227,9 @@ class BusyThread implements AsyncDisposable {
 
   /** Starts the thread if necessary, and has it make transfers for `ms`. Does not wait for them to finish. */
   async begin(ms: number): Promise<void> {
-    this.#thread ??= await RequestThread.start(WORKER, this.#tango.handle);
+    this.#thread ??= await RoundThreads.start(WORKER, [this.#tango.handle]);
     const thread = this.#thread;
-    thread.run({ by: 'transact', ms }).catch((error) => {
+    thread.ask([{ by: 'transact', ms }]).catch((error) => {
       // The request of a killed thread also rejects.
       if (this.#thread === thread) this.#error = error;
     });

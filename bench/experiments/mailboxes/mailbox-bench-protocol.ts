@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { BATON_BYTES } from '../../../shared-memory/baton.ts';
+import { BATON_BYTES, Baton } from '../../../shared-memory/baton.ts';
 import { type Histogram, recordMs } from '../../../shared-memory/histogram.ts';
 import {
   MailboxReceiver,
@@ -60,26 +60,19 @@ export const RecordKind = { NOT_LAST: 0, LAST: 1 } as const;
 /** The postMessage equivalent of a record, with the same number of fields. */
 export type SmallMessage = ReturnType<typeof messageOf>;
 
-/** The byte offset in `WorkerTask.buffer` of the mailbox that carries records to the worker. */
-export const OUTGOING_OFFSET = 0;
-
-/** Returns the byte offset of the return mailbox, which carries records from the worker. */
-export function returnOffset(ringWords: number): number {
-  return mailboxBytesFor(ringWords);
-}
-
-export function batonOffset(ringWords: number): number {
-  return 2 * mailboxBytesFor(ringWords);
-}
-
 /** The main thread's handle to the worker. */
-export interface BenchWorker extends AsyncDisposable {
-  readonly worker: Worker;
-  readonly words: Int32Array;
-  readonly sender: MailboxSender;
-  readonly receiver: MailboxReceiver;
-  /** The index of the baton in `words`. */
-  readonly baton: number;
+export type BenchWorker = ReturnType<typeof endOf> & AsyncDisposable & { readonly worker: Worker };
+
+/** Opens one thread's end of the two mailboxes, and the baton. */
+export function endOf({ buffer, ringWords }: WorkerTask, isWorker: boolean) {
+  const words = new Int32Array(buffer);
+  const bytes = mailboxBytesFor(ringWords);
+  return {
+    words,
+    sender: new MailboxSender(words, isWorker ? bytes : 0, ringWords),
+    receiver: new MailboxReceiver(words, isWorker ? 0 : bytes, ringWords),
+    baton: new Baton(words, (2 * bytes) / Int32Array.BYTES_PER_ELEMENT),
+  };
 }
 
 /** Starts the worker and resolves when it is ready. */
@@ -88,20 +81,14 @@ export async function startWorker(
   ringWords = RING_WORDS,
   records = HEADER_RECORDS,
 ): Promise<BenchWorker> {
-  const buffer = new SharedArrayBuffer(batonOffset(ringWords) + BATON_BYTES);
+  const buffer = new SharedArrayBuffer(2 * mailboxBytesFor(ringWords) + BATON_BYTES);
   const task: WorkerTask = { mode, buffer, ringWords, ...records };
   const worker = new Worker(WORKER, { workerData: task });
   await once(worker, 'message');
-  const words = new Int32Array(buffer);
   return {
+    ...endOf(task, false),
     worker,
-    words,
-    sender: new MailboxSender(words, OUTGOING_OFFSET, ringWords),
-    receiver: new MailboxReceiver(words, returnOffset(ringWords), ringWords),
-    baton: batonOffset(ringWords) / Int32Array.BYTES_PER_ELEMENT,
-    async [Symbol.asyncDispose]() {
-      await worker.terminate();
-    },
+    [Symbol.asyncDispose]: async () => void (await worker.terminate()),
   };
 }
 

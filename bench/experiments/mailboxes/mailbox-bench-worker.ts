@@ -4,16 +4,18 @@
  * it is terminated.
  */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { Baton } from '../../../shared-memory/baton.ts';
-import { MailboxReceiver, MailboxSender, NO_RECORD } from '../../../shared-memory/mailbox.ts';
+import type { Baton } from '../../../shared-memory/baton.ts';
 import {
-  batonOffset,
+  type MailboxReceiver,
+  type MailboxSender,
+  NO_RECORD,
+} from '../../../shared-memory/mailbox.ts';
+import {
+  endOf,
   KIND_WORD,
-  OUTGOING_OFFSET,
   PUBLISH_EVERY,
   RECORD_WORDS,
   RecordKind,
-  returnOffset,
   type SmallMessage,
   spinForSpace,
   TIMEOUT_MS,
@@ -24,10 +26,8 @@ import {
 const RELEASE_RECORDS = 64;
 
 function run(task: WorkerTask, port: MessagePort): void {
-  const { mode, buffer, ringWords } = task;
-  const words = new Int32Array(buffer);
-  const receiver = new MailboxReceiver(words, OUTGOING_OFFSET, ringWords);
-  const sender = new MailboxSender(words, returnOffset(ringWords), ringWords);
+  const { mode } = task;
+  const { receiver, sender, baton } = endOf(task, true);
   port.postMessage('ready');
   switch (mode) {
     case 'mailbox sink':
@@ -42,7 +42,7 @@ function run(task: WorkerTask, port: MessagePort): void {
       port.on('message', (message: SmallMessage) => port.postMessage(message));
       return;
     case 'baton echo':
-      return echoBaton(new Baton(words, batonOffset(ringWords) / Int32Array.BYTES_PER_ELEMENT));
+      return echoBaton(baton);
     default:
       mode satisfies never;
   }

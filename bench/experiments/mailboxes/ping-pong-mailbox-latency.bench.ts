@@ -8,7 +8,6 @@
  * Both threads spin. For comparison, it measures postMessage, and a hand-off in which both threads sleep,
  * which shows the cost of one wake-up in each direction.
  */
-import { Baton } from '../../../shared-memory/baton.ts';
 import type { Histogram } from '../../../shared-memory/histogram.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { latencyResult, recordLatencies, recordWarm } from '../../harness/measure.ts';
@@ -69,7 +68,7 @@ async function mailboxLatency(ringWords: number, count: number): Promise<Histogr
 
 async function batonLatency(count: number): Promise<Histogram> {
   await using echo = await startWorker('baton echo');
-  const baton = new Baton(echo.words, echo.baton);
+  const { baton } = echo;
   const ping = (): void => {
     baton.pass(1);
     baton.waitFor(0, TIMEOUT_MS);

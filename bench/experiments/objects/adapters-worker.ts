@@ -8,7 +8,7 @@ import { threadId, workerData } from 'node:worker_threads';
 import { store as limitStore } from '../../../adapters/express-rate-limit.ts';
 import { store as sessionStore } from '../../../adapters/express-session.ts';
 import { attach, type Tango } from '../../../index.ts';
-import { serveRequests } from '../../harness/request-thread.ts';
+import { serveRequests } from '../../harness/threads.ts';
 
 /** The middleware that the server uses. */
 export type Middleware = 'both' | 'sessions' | 'rate limit';

@@ -6,7 +6,7 @@ import { createRequire } from 'node:module';
 import { open } from '../../../index.ts';
 import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
-import { RoundThreads } from '../../harness/round-threads.ts';
+import { RoundThreads } from '../../harness/threads.ts';
 import type { Samples } from './adapters-worker.ts';
 
 const WORKER = new URL('./adapters-worker.js', import.meta.url);

@@ -4,6 +4,7 @@
  * batch. Then etcd members are killed, and the pause in sets is compared with the pause that a plain etcd
  * client sees at the same time.
  */
+
 import { setTimeout } from 'node:timers/promises';
 import { open } from '../../../index.ts';
 import { EtcdClient } from '../../../runtime/cluster/etcd/etcd-client.ts';
@@ -13,8 +14,14 @@ import { LogKeys } from '../../../runtime/cluster/etcd/log-keys.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/local-etcd.ts';
 import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report } from '../../harness/experiment.ts';
-import { latencySpread, measureRate, rateResult, spreadOf } from '../../harness/measure.ts';
-import { callFor } from '../../harness/timed-calls.ts';
+import { deadline, waitWhile } from '../../harness/faults.ts';
+import {
+  callFor,
+  latencySpread,
+  measureRate,
+  rateResult,
+  spreadOf,
+} from '../../harness/measure.ts';
 
 const parameters = {
   members: { quick: 1, full: 3 },
@@ -34,7 +41,6 @@ const ONCE = { warmUp: 0, rounds: 1 };
 const SETTLE_MS = 3000;
 /** How long to wait for the end of a pause that lasts longer than `SETTLE_MS`. */
 const PAUSE_MS_MAX = 60_000;
-const POLL_MS = 10;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'cluster',
@@ -168,13 +174,9 @@ class PauseMeter {
   }
 
   /** Resolves after the next success, when `longestMs` includes the pause that is now in progress. */
-  async nextSuccess(): Promise<void> {
-    const deadlineMs = performance.now() + PAUSE_MS_MAX;
-    for (const before = this.successes; this.successes === before; ) {
-      if (performance.now() > deadlineMs)
-        throw new Error(`a pause did not end: ms=${PAUSE_MS_MAX}`);
-      await setTimeout(POLL_MS);
-    }
+  nextSuccess(): Promise<void> {
+    const before = this.successes;
+    return waitWhile(() => this.successes === before && 'no call succeeds', deadline(PAUSE_MS_MAX));
   }
 
   end(): Promise<void> {

@@ -1,15 +1,35 @@
 /**
  * The stores that the experiments `size` and `large-maps` compare, each in a new process: this build, lmdb
- * if it is installed, and the built checkout at the path TANGOLOG_BASELINE, named after its folder.
+ * if it is installed, and the built checkout at the path TANGOLOG_BASELINE, named after its folder. The
+ * measuring processes import this file too, so it loads no store until it is asked to.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
+import type { Tango, TangoHandle } from '../../../index.ts';
 import type { Report } from '../../harness/experiment.ts';
-import { isPeerInstalled } from '../../stores/peer-packages.ts';
-import type { Metrics, StoreOptions } from './contender-store.ts';
+import { lmdbStore } from '../../stores/lmdb.ts';
+import { isPeerInstalled, loadPeer } from '../../stores/peer-packages.ts';
+import type { BlockingStore, Calls } from '../../stores/store.ts';
+import { openTangolog } from '../../stores/tangolog.ts';
+
+export interface StoreOptions {
+  /** The URL of a tangolog build's index.js. If undefined, the store is lmdb. */
+  readonly build?: string | undefined;
+  /** If undefined, the store is in memory. */
+  readonly directory?: string | undefined;
+  readonly historyBytes?: number | undefined;
+  readonly isSorted?: boolean;
+  /** The log to attach to, in a worker thread. */
+  readonly handle?: TangoHandle | undefined;
+}
+
+export type Metrics = Readonly<Record<string, number>>;
+
+/** A contender's map. `tango` is the log, unless the contender is lmdb. */
+export type OpenMap = BlockingStore & { readonly awaited: Calls; readonly tango?: Tango };
 
 export const TANGOLOG = {
   name: 'tangolog',
@@ -49,5 +69,26 @@ export function runnerOf<Task, Output = Metrics>(program: URL) {
       throw error;
     });
     return JSON.parse(stdout.trimEnd().split('\n').at(-1)!);
+  };
+}
+
+/**
+ * Loads the package and returns a function that opens the store, so that loading the package is not
+ * measured. `flushes` selects whether lmdb flushes its writes to disk, and is ignored for tangolog.
+ */
+export async function openerOf(
+  store: StoreOptions,
+  flushes: boolean,
+): Promise<() => Promise<OpenMap>> {
+  const { build, isSorted, handle, ...options } = store;
+  if (build === undefined) {
+    loadPeer('lmdb');
+    return async () => lmdbStore({ path: options.directory }, flushes) as OpenMap;
+  }
+  const { attach, open } = (await import(build)) as typeof import('../../../index.ts');
+  return async () => {
+    const tango = await (handle ? attach(handle) : open(options));
+    const map = await openTangolog(tango, isSorted ? 'sorted-map' : 'map');
+    return { ...map, tango, [Symbol.asyncDispose]: () => tango.close() } as OpenMap;
   };
 }

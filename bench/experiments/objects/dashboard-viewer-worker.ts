@@ -1,7 +1,7 @@
 /** A thread that subscribes to a dashboard for the duration given in each request. */
 import { get, type IncomingMessage } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
-import { serveRequests } from '../../harness/request-thread.ts';
+import { serveRequests } from '../../harness/threads.ts';
 
 export interface ViewerRequest {
   readonly url: string;

@@ -9,9 +9,8 @@ import { open } from '../../../index.ts';
 import { ratioOf } from '../../compare/ratio.ts';
 import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
-import { measureRate, rateResult, spreadOf } from '../../harness/measure.ts';
-import { RoundThreads } from '../../harness/round-threads.ts';
-import { callFor } from '../../harness/timed-calls.ts';
+import { callFor, measureRate, rateResult, spreadOf } from '../../harness/measure.ts';
+import { RoundThreads } from '../../harness/threads.ts';
 import type { ViewerRequest } from './dashboard-viewer-worker.ts';
 
 const VIEWER = new URL('./dashboard-viewer-worker.js', import.meta.url);

@@ -1,7 +1,7 @@
 /** A thread that opens a large object from its checkpoint. */
 import { workerData } from 'node:worker_threads';
 import { attach } from '../../../index.ts';
-import { serveRequests } from '../../harness/request-thread.ts';
+import { serveRequests } from '../../harness/threads.ts';
 import { type OpenerData, openObject, type Timing, timed } from './elements.ts';
 
 void serveRequests<'open', Timing>(async () => {

@@ -5,7 +5,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Tango, TangoHandle, TangoMap, TangoSortedMap } from '../../../index.ts';
-import { RoundThreads } from '../../harness/round-threads.ts';
+import { RoundThreads } from '../../harness/threads.ts';
 
 const WORKER = new URL(`./elements-worker${extname(import.meta.url)}`, import.meta.url);
 

@@ -6,7 +6,7 @@ import { equal } from 'node:assert/strict';
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { keysOf } from '../../harness/random.ts';
-import { type OpenStore, openerOf, type StoreOptions } from './contender-store.ts';
+import { type OpenMap, openerOf, type StoreOptions } from './contenders.ts';
 
 /** `load` sets the records from `from` on, `start` starts the threads, and `use` reads and overwrites. */
 export type Task = Readonly<Record<'records' | 'threadCount' | 'loopMs' | 'overwriteMs', number>> &
@@ -42,27 +42,27 @@ function check(record: unknown, n: number): void {
 async function main(): Promise<void> {
   const startMs = performance.now();
   const store = await (await openerOf(options, true))();
-  if (task.kind !== 'load') check(store.get(pathOf(0)), 0);
+  if (task.kind !== 'load') check(store.blocking.get(pathOf(0)), 0);
   const firstGetNs = nsSince(startMs);
   let results: Results = {};
   if (!isMainThread) await runThread(store, firstGetNs);
   else if (task.kind === 'load') await load(store, task.from);
   else if (task.kind === 'start') results = await start(store, firstGetNs);
   else results = { ...read(store), ...(await overwrite(store)) };
-  await store.close();
+  await store[Symbol.asyncDispose]();
   if (isMainThread) console.log(JSON.stringify(results));
 }
 
-async function load(store: OpenStore, from: number): Promise<void> {
+async function load(store: OpenMap, from: number): Promise<void> {
   for (let n = from; n < task.records; n += BATCH) {
     const batch = Array.from({ length: Math.min(BATCH, task.records - n) }, (_, i) => n + i);
-    await Promise.all(batch.map((one) => store.set(pathOf(one), recordOf(one))));
+    await Promise.all(batch.map((one) => store.awaited.put(pathOf(one), recordOf(one))));
   }
 }
 
 /** Starts a thread. `stop` makes it check the `mtime` of record 0, and resolves to its longest `get`. */
-async function startThread({ handle }: OpenStore) {
-  const workerData = [{ ...options, handle }, task];
+async function startThread({ tango }: OpenMap) {
+  const workerData = [{ ...options, handle: tango?.handle }, task];
   const worker = new Worker(new URL(import.meta.url), { workerData });
   const [firstGetNs]: number[] = await once(worker, 'message');
   const stop = async (mtime = recordOf(0).mtime): Promise<number> => {
@@ -73,8 +73,8 @@ async function startThread({ handle }: OpenStore) {
   return { firstGetNs, stop };
 }
 
-async function runThread(store: OpenStore, firstGetNs: number): Promise<void> {
-  const get = (n: number) => check(store.get(pathOf(n)), n);
+async function runThread(store: OpenMap, firstGetNs: number): Promise<void> {
+  const get = (n: number) => check(store.blocking.get(pathOf(n)), n);
   for (let i = 0; i < Math.min(READS_PER_THREAD, task.records); i++) get(randomRecord());
   let [longestNs, reads] = [0, 0];
   const timeGet = () => {
@@ -87,11 +87,15 @@ async function runThread(store: OpenStore, firstGetNs: number): Promise<void> {
   const [mtime] = await once(parentPort!, 'message');
   clearInterval(timer);
   timeGet();
-  equal((store.get(pathOf(0)) as FileRecord).mtime, mtime, 'the thread sees the last overwrite');
+  equal(
+    (store.blocking.get(pathOf(0)) as FileRecord).mtime,
+    mtime,
+    'the thread sees the last overwrite',
+  );
   parentPort!.postMessage(longestNs);
 }
 
-async function start(store: OpenStore, restartNs: number): Promise<Results> {
+async function start(store: OpenMap, restartNs: number): Promise<Results> {
   const threads = [];
   while (threads.length < task.threadCount - 1) threads.push(await startThread(store));
   const rss = rssMiB();
@@ -104,7 +108,7 @@ async function start(store: OpenStore, restartNs: number): Promise<Results> {
   };
 }
 
-function read(store: OpenStore): Results {
+function read(store: OpenMap): Results {
   const rateOf = (keyCount: number) => {
     const numbers = Array.from({ length: keyCount }, randomRecord);
     // Going through a buffer flattens each string, so that the first `get` of a key does not pay for that.
@@ -113,7 +117,7 @@ function read(store: OpenStore): Results {
     const loop = () => {
       let [gets, startMs] = [0, performance.now()];
       for (; gets % BATCH !== 0 || nsSince(startMs) < 1e6 * task.loopMs || gets === 0; gets++) {
-        check(store.getRecent(keys[at]), numbers[at]);
+        check(store.blocking.getRecent(keys[at]), numbers[at]);
         if (++at === keyCount) at = 0;
       }
       return result((1e9 * gets) / nsSince(startMs), 'gets/s', gets);
@@ -124,13 +128,13 @@ function read(store: OpenStore): Results {
   const gets = { 'get, hot keys': rateOf(HOT_KEYS), 'get, random keys': rateOf(task.records) };
   const [records, startMs] = [task.records, performance.now()];
   let sum = 0;
-  store.visitValues((record) => (sum += (record as FileRecord).size + 1));
+  store.blocking.visitValues((record) => (sum += (record as FileRecord).size + 1));
   const iteration = result((1e9 * records) / nsSince(startMs), 'records/s', records);
   equal(sum, (records * (records + 1)) / 2, 'the iteration visits every record once');
   return { ...gets, iteration };
 }
 
-async function overwrite(store: OpenStore): Promise<Results> {
+async function overwrite(store: OpenMap): Promise<Results> {
   const reader = await startThread(store);
   const startMs = performance.now();
   let [sets, pauseNs, peakMiB, tickMs] = [0, 0, 0, startMs];
@@ -141,12 +145,12 @@ async function overwrite(store: OpenStore): Promise<Results> {
   const timer = setInterval(tick, 2);
   for (; sets === 0 || performance.now() - startMs < task.overwriteMs; sets += BATCH) {
     const batch = Array.from({ length: BATCH }, randomRecord);
-    await Promise.all(batch.map((n) => store.set(pathOf(n), recordOf(n, 1.8e12 + sets))));
+    await Promise.all(batch.map((n) => store.awaited.put(pathOf(n), recordOf(n, 1.8e12 + sets))));
   }
   const rate = (1e9 * sets) / nsSince(startMs);
   clearInterval(timer);
   tick();
-  await store.set(pathOf(0), recordOf(0, sets));
+  await store.awaited.put(pathOf(0), recordOf(0, sets));
   return {
     overwrites: result(rate, 'sets/s', sets, 2),
     'overwrites, writer pause': result(pauseNs, 'ns', sets, 2),

@@ -4,8 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Experiment, ParameterValues } from '../../harness/experiment.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
-import type { StoreOptions } from './contender-store.ts';
-import { findContenders, runnerOf, TANGOLOG } from './contenders.ts';
+import { findContenders, runnerOf, type StoreOptions, TANGOLOG } from './contenders.ts';
 import type { Results, Task } from './large-maps-process.ts';
 
 const run = runnerOf<Task, Results>(new URL('./large-maps-process.js', import.meta.url));

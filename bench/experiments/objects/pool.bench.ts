@@ -12,8 +12,7 @@ import { open } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
 import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
-import { measureRate, rateResult } from '../../harness/measure.ts';
-import { callFor } from '../../harness/timed-calls.ts';
+import { callFor, measureRate, rateResult } from '../../harness/measure.ts';
 import type * as tasks from './pool-bench-tasks.ts';
 import { MAP } from './pool-bench-tasks.ts';
 

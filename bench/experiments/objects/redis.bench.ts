@@ -8,10 +8,9 @@ import { tmpdir } from 'node:os';
 import { open, type Tango } from '../../../index.ts';
 import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment } from '../../harness/experiment.ts';
-import { measureRate, rateResult } from '../../harness/measure.ts';
-import { callFor } from '../../harness/timed-calls.ts';
+import { callFor, measureRate, rateResult } from '../../harness/measure.ts';
 import { loadPeer } from '../../stores/peer-packages.ts';
-import { findRedis, RedisServer } from '../../stores/redis-server.ts';
+import { findRedis, startRedis } from '../../stores/redis.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
 
 const KEYS = 1000;
@@ -44,8 +43,7 @@ export const experiment: Experiment<typeof parameters> = {
         using folder = new TrialFolder(tmpdir());
         const tango = await open({ directory: disk ? folder.path : undefined });
         await using tangolog = await callsOn(tango, window);
-        await using server =
-          'program' in found ? await RedisServer.start(found.program, disk) : undefined;
+        await using server = 'program' in found ? await startRedis(found.program, disk) : undefined;
         await using peer = server && openRedis(server.socket, window);
         for (const store of peer ? [tangolog, peer] : [tangolog]) {
           await Promise.all(Array.from({ length: KEYS }, (_, n) => store.set(n)));

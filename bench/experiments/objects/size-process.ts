@@ -3,7 +3,7 @@
  * as JSON. It prints `Metrics` as lines of JSON, and the last line is the result.
  */
 import { writeSync } from 'node:fs';
-import { type Metrics, type OpenStore, openerOf, type StoreOptions } from './contender-store.ts';
+import { type Metrics, type OpenMap, openerOf, type StoreOptions } from './contenders.ts';
 
 /**
  * The measurement to take:
@@ -31,12 +31,12 @@ const LOOP_KEYS = 1000;
 const BATCH = 1000;
 
 /** Sets the records [from, to). Each describes a file and is about 200 bytes including its key. */
-function setRecords(store: OpenStore, from: number, to: number, keys: number): Promise<unknown> {
+function setRecords(store: OpenMap, from: number, to: number, keys: number): Promise<unknown> {
   const sets = Array.from({ length: to - from }, (_, i) => {
     const n = from + i;
     const hash = n.toString(16).padStart(64, 'a');
     const record = { size: n, modifiedMs: 1.7e12 + n, mode: 0o644, owner: 'ann', hash };
-    return store.set(pathOf(n % keys), record);
+    return store.awaited.put(pathOf(n % keys), record);
   });
   return Promise.all(sets);
 }
@@ -45,14 +45,14 @@ function pathOf(n: number): string {
   return `/home/ann/projects/folder-${Math.floor(n / 100)}/source/file-${n}.txt`;
 }
 
-async function change(store: OpenStore, changes: number): Promise<Metrics> {
+async function change(store: OpenMap, changes: number): Promise<Metrics> {
   for (let done = 0; done < changes; done += BATCH)
     await setRecords(store, done, Math.min(changes, done + BATCH), CHANGED_KEYS);
   return { succeeded: changes, rssMiB: process.memoryUsage.rss() / 2 ** 20 };
 }
 
 /** Stops early if the store is full. Prints the metrics after each batch, since the process may be killed. */
-async function load(store: OpenStore, task: SizeTask & { kind: 'load' }): Promise<Metrics> {
+async function load(store: OpenMap, task: SizeTask & { kind: 'load' }): Promise<Metrics> {
   const startMs = performance.now();
   let [records, ms, firstMsPerRecord, wasFull] = [0, 0, 0, 0];
   const metrics = (): Metrics => ({
@@ -80,14 +80,14 @@ function print(metrics: Metrics): void {
   writeSync(1, `${JSON.stringify(metrics)}\n`);
 }
 
-async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promise<Metrics> {
+async function loop(store: OpenMap, task: SizeTask & { kind: 'loop' }): Promise<Metrics> {
   const keys = Array.from({ length: LOOP_KEYS }, (_, i) => `key${i}`);
   let [value, succeeded] = [0, 0];
   const calls = {
-    get: (key: string) => store.get(key),
-    setSync: (key: string) => store.setSync(key, value++),
+    get: (key: string) => store.blocking.get(key),
+    setSync: (key: string) => store.blocking.put(key, value++),
     transaction: (key: string) =>
-      store.transact(() => void store.setSync(key, (store.get(key) as number) + 1)),
+      store.transact(() => void store.blocking.put(key, (store.blocking.get(key) as number) + 1)),
   };
   const call = calls[task.loop];
   const rate = async (): Promise<number> => {
@@ -103,7 +103,7 @@ async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promis
   for (const key of keys) calls.setSync(key);
   const [warmUp, measured] = [await rate(), await rate()];
   // The first key starts at 0, and every pass of transactions adds 1 to it.
-  if (task.loop === 'transaction' && store.get(keys[0]) !== succeeded / keys.length)
+  if (task.loop === 'transaction' && store.blocking.get(keys[0]) !== succeeded / keys.length)
     throw new Error('the counter does not match the number of transactions');
   return { succeeded, rate: measured, overall: (warmUp + measured) / 2 };
 }
@@ -111,20 +111,16 @@ async function loop(store: OpenStore, task: SizeTask & { kind: 'loop' }): Promis
 async function measure(storeOptions: StoreOptions, task: SizeTask): Promise<Metrics> {
   const open = await openerOf(storeOptions, task.kind !== 'loop');
   const startMs = performance.now();
-  const store = await open();
+  await using store = await open();
   const run = async (): Promise<Metrics> => {
     if (task.kind === 'change') return change(store, task.changes);
     if (task.kind === 'load') return load(store, task);
     if (task.kind === 'loop') return loop(store, task);
-    if (store.get(pathOf(0)) === undefined)
+    if (store.blocking.get(pathOf(0)) === undefined)
       throw new Error('a key is missing after reopening the store');
     return { succeeded: 1, ns: 1e6 * (performance.now() - startMs) };
   };
-  try {
-    return { ...(await run()), ...store.counters?.() };
-  } finally {
-    await store.close();
-  }
+  return { ...(await run()), ...store.tango?.stats().all };
 }
 
 const [storeOptions, task] = JSON.parse(process.argv[2]);

@@ -9,8 +9,7 @@ import type { Experiment, ParameterValues, Report } from '../../harness/experime
 import { spreadOf } from '../../harness/measure.ts';
 import { memoryFolder } from '../../stores/memory-folder.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
-import type { Metrics } from './contender-store.ts';
-import { type Contender, findContenders, runnerOf, TANGOLOG } from './contenders.ts';
+import { type Contender, findContenders, type Metrics, runnerOf, TANGOLOG } from './contenders.ts';
 import type { SizeTask } from './size-process.ts';
 
 const runInNewProcess = runnerOf<SizeTask>(new URL('./size-process.js', import.meta.url));

@@ -6,26 +6,14 @@
  * Like the original, it waits for the disk when it writes users, sessions, new jobs and points. It does not
  * wait for the hit counts of the rate limit, or for the writes of the job worker.
  */
+
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import { loadPeer } from '../../stores/peer-packages.ts';
-
-interface Statement {
-  run(...values: unknown[]): { readonly changes: number };
-  get<T>(...values: unknown[]): T;
-  all(...values: unknown[]): unknown[];
-  pluck(): Statement;
-  raw(): Statement;
-}
-
-interface Database {
-  exec(sql: string): Database;
-  prepare(sql: string): Statement;
-  transaction<F>(body: F): { readonly immediate: F };
-}
+import type { Database, Sqlite } from '../../stores/sqlite.ts';
 
 type Reply = [status: number, body?: unknown];
 
@@ -39,9 +27,9 @@ const TABLES = `
   create table inboxes (name text primary key, text text) without rowid`;
 
 function openDatabase(directory: string, name: string, synchronous: 'full' | 'normal'): Database {
-  const Sqlite = loadPeer('better-sqlite3') as new (path: string) => Database;
+  const Connection = loadPeer('better-sqlite3') as Sqlite;
   const pragmas = `pragma journal_mode = wal; pragma synchronous = ${synchronous}`;
-  return new Sqlite(join(directory, name)).exec(pragmas);
+  return new Connection(join(directory, name)).exec(pragmas);
 }
 
 function createHandler(directory: string): (request: IncomingMessage) => Reply {

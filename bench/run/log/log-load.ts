@@ -195,8 +195,8 @@ class StreamPlayer {
       const { position, payload } = entry;
       const { thread, sequence } = identityOf(payload);
       if (Buffer.compare(payload, this.#payloads.make(thread, sequence)) !== 0) {
-        const what = `the bytes of thread ${thread}, #${sequence}`;
-        throw new Error(`position=${position}, stream=${this.#stream}: expected ${what}`);
+        const entry = `position=${position}, stream=${this.#stream}, thread=${thread}, sequence=${sequence}`;
+        throw new Error(`a played entry does not have the bytes that were appended: ${entry}`);
       }
       this.#count++;
       this.#digest = digestOf(this.#digest, position);

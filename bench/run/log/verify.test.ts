@@ -11,7 +11,7 @@ import { openLight } from '../../../runtime/testing/in-thread-log.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { Tango as TangoOfObjects } from '../../../tango-objects/tango.ts';
-import { untilRecovered } from '../log-health.ts';
+import { untilRecovered } from '../../harness/faults.ts';
 import { digestOf, type LogWorkload, streamsOf } from './log-load.ts';
 import { checkPlayed, checkReplicas, ExpectedEntries, scanLog } from './verify.ts';
 

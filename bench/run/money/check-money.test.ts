@@ -113,21 +113,21 @@ money('detects a transfer that was applied twice', () => {
   assert.throws(() => checkBalances(KNOWN, { ...end, balances: twice }, 'the end'), message);
 });
 
-money('a journal exposes each transfer and its outcome through shared memory', () => {
-  const journal = TransferRecord.allocate(3, 100);
-  const first = journal.begin(4, 5, 60);
-  const second = journal.begin(5, 6, 70);
+money('a record exposes each transfer and its outcome through shared memory', () => {
+  const record = TransferRecord.allocate(3, 100);
+  const first = record.begin(4, 5, 60);
+  const second = record.begin(5, 6, 70);
   assert.ok(first !== undefined && second !== undefined && second.id === first.id + 1);
-  journal.end(first, MOVED);
+  record.end(first, MOVED);
   assert.equal(
-    [...new TransferRecord(3, journal.buffer)],
+    [...new TransferRecord(3, record.buffer)],
     [
       { ...first, state: MOVED },
       { ...second, state: BEGUN },
     ],
   );
-  while (journal.begin(1, 2, 3) !== undefined);
-  const known = [...journal];
+  while (record.begin(1, 2, 3) !== undefined);
+  const known = [...record];
   assert.is(new Set(known.map(({ id }) => id)).size, 100);
   assert.ok(TransferRecord.allocate(4, 100).begin(1, 2, 3)!.id > known[known.length - 1].id);
 });

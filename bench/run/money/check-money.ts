@@ -85,7 +85,7 @@ export function checkTransfers(
   if (transfers.size !== moved + tookEffect) {
     throw mismatchError(
       'transfers',
-      `${moved + tookEffect} (the number that the journals account for)`,
+      `${moved + tookEffect} (the number that the records account for)`,
       transfers.size,
     );
   }

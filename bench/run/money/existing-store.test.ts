@@ -1,32 +1,28 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { open, type Tango } from '../../../index.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { Bank } from './bank.ts';
 import { checkExistingStore } from './existing-store.ts';
 
 const existingStore = suite('running on an existing store');
 
 async function rejectionMessage(fill: (tango: Tango) => Promise<unknown>): Promise<string> {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-found-'));
-  try {
-    await checkExistingStore(directory);
-    const tango = await open({ directory, logBytes: 2 ** 20 });
-    await fill(tango);
-    await tango.close();
-    const before = readFileSync(join(directory, 'log'));
-    const message = await checkExistingStore(directory).then(
-      () => 'none',
-      (error: Error) => error.message,
-    );
-    assert.ok(before.equals(readFileSync(join(directory, 'log'))), 'it is as it was');
-    return message;
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = temporaryDirectory();
+  await checkExistingStore(directory);
+  const tango = await open({ directory, logBytes: 2 ** 20 });
+  await fill(tango);
+  await tango.close();
+  const before = readFileSync(join(directory, 'log'));
+  const message = await checkExistingStore(directory).then(
+    () => 'none',
+    (error: Error) => error.message,
+  );
+  assert.ok(before.equals(readFileSync(join(directory, 'log'))), 'the store is unchanged');
+  return message;
 }
 
 existingStore('is rejected if an application created it', async () => {

@@ -35,7 +35,7 @@ export async function checkExistingStore(
 }
 
 function foreignStoreError(directory: string, object?: string): Error {
-  const text = 'the store was not created by `tangolog run`; use another directory';
+  const text = 'the store was not created by `tangolog run`';
   const details = object === undefined ? '' : `, object=${JSON.stringify(object)}`;
-  return new Error(`${text}: directory=${directory}${details}`);
+  return new Error(`${text}: directory=${directory}${details}; use another directory`);
 }

@@ -23,7 +23,7 @@ export interface PastAudit {
   readonly position: number;
   /** The balances at the beginning of the round. */
   readonly before: ReadonlyMap<number, number>;
-  readonly journals: readonly Pick<TransferRecord, 'number' | 'buffer'>[];
+  readonly records: readonly Pick<TransferRecord, 'number' | 'buffer'>[];
 }
 
 const AMOUNT_MAX = 100;
@@ -43,13 +43,13 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
   }
 
   /**
-   * Makes transfers until pause() is called or the journal is full. No transfer is in flight when it
+   * Makes transfers until pause() is called or the record is full. No transfer is in flight when it
    * resolves.
    */
   async load(number: number, buffer: SharedArrayBuffer): Promise<void> {
-    const journal = new TransferRecord(number, buffer);
+    const record = new TransferRecord(number, buffer);
     const tellers = Array.from({ length: this.context.workload.window }, (_, i) => i);
-    await this.loadUntilPause(() => tellers.map((teller) => this.#runTeller(teller, journal)));
+    await this.loadUntilPause(() => tellers.map((teller) => this.#runTeller(teller, record)));
   }
 
   /** Reads this thread's view of the books at the tail of the log. */
@@ -58,7 +58,7 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
   }
 
   /** Audits the books at a past position. Returns false if the position has been trimmed. */
-  async checkPast({ position, before, journals }: PastAudit): Promise<boolean> {
+  async checkPast({ position, before, records }: PastAudit): Promise<boolean> {
     const { tango, workload } = this.context;
     const where = `history, position ${position}`;
     let past: Bank;
@@ -70,22 +70,22 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
     }
     checkBooks(past.read(), workload.accounts, where);
     const balances = new Map(past.accounts);
-    const known = journals.flatMap(({ number, buffer }) => [...new TransferRecord(number, buffer)]);
+    const known = records.flatMap(({ number, buffer }) => [...new TransferRecord(number, buffer)]);
     checkBalances(known, { before, balances, transfers: past.transfers }, where);
     return true;
   }
 
-  async #runTeller(teller: number, journal: TransferRecord): Promise<void> {
+  async #runTeller(teller: number, record: TransferRecord): Promise<void> {
     for (let count = 1; this.isLoading; count++) {
       const [from, to] = this.#pickAccounts();
-      const transfer = journal.begin(from, to, 1 + Math.floor(Math.random() * AMOUNT_MAX));
+      const transfer = record.begin(from, to, 1 + Math.floor(Math.random() * AMOUNT_MAX));
       if (transfer === undefined) return this.pause();
-      await this.#move(transfer, teller, journal);
+      await this.#move(transfer, teller, record);
       if (count % TRANSFERS_PER_AUDIT === 0) await this.#audit();
     }
   }
 
-  async #move(transfer: Transfer, teller: number, journal: TransferRecord): Promise<void> {
+  async #move(transfer: Transfer, teller: number, record: TransferRecord): Promise<void> {
     const { tango, counters } = this.context;
     const startMs = performance.now();
     let isMoved = false;
@@ -96,11 +96,11 @@ export class MoneyLoad extends Load<MoneyWorkload, CounterName> {
       });
     } catch (error) {
       const state = stateOrRethrow(error);
-      journal.end(transfer, state);
+      record.end(transfer, state);
       if (state === TransferState.CONFLICT) counters.add(CONFLICTS, 1);
       return;
     }
-    journal.end(transfer, isMoved ? TransferState.MOVED : TransferState.DECLINED);
+    record.end(transfer, isMoved ? TransferState.MOVED : TransferState.DECLINED);
     counters.add(isMoved ? MOVED : DECLINED, 1);
     // Publish after every transfer, so that the counts survive if this thread is killed.
     counters.publish();

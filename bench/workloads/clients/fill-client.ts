@@ -9,7 +9,7 @@ import { call, type Procedure, pause } from '../../../runtime/log/procedure.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import type { Client, ClientContext } from '../../define-workload.ts';
 import { decidedEnd } from '../../harness/append-window.ts';
-import { attachLink } from '../../harness/attached-link.ts';
+import { attachLink } from '../../harness/bench-log.ts';
 
 /** Holes are created in large batches, so that the load is rarely interrupted. */
 export type FillTask = { readonly holesPerBatch: number };

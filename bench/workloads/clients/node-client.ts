@@ -2,16 +2,13 @@
 import { on } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import type { Client, ClientContext } from '../../define-workload.ts';
-import { processMs } from '../../run/service-gaps.ts';
+import { processMs } from '../../harness/service-gaps.ts';
 import type { NodeAccess, NodeCall } from '../../stores/node-calls.ts';
-import type { TangoLocation } from '../../stores/tango-access.ts';
-import { openTangoNodes } from '../../stores/tango-nodes.ts';
-import type { ZooKeeperLocation } from '../../stores/zookeeper-access.ts';
-import { openZooKeeperNodes } from '../../stores/zookeeper-nodes.ts';
+import type { Location, TangoLocation } from '../../stores/store.ts';
+import { openTangoNodes } from '../../stores/tangolog.ts';
+import { openZooKeeperNodes } from '../../stores/zookeeper.ts';
 
-export type NodeLocation = TangoLocation | ZooKeeperLocation;
-
-export type NodeTask = NodeLocation & {
+export type NodeTask = Location & {
   /** The number of consecutive operations per call. */
   readonly burst: number;
 } & (
@@ -25,10 +22,10 @@ export type NodeTask = NodeLocation & {
 
 export const READS: readonly string[] = ['get', 'exists', 'children'];
 
-export function openNodes(location: NodeLocation, client: number): Promise<NodeAccess> {
-  return location.store === 'tangolog'
-    ? openTangoNodes(location, client)
-    : openZooKeeperNodes(location, client);
+export function openNodes(location: Location, client: number): Promise<NodeAccess> {
+  return location.store === 'zookeeper'
+    ? openZooKeeperNodes(location, client)
+    : openTangoNodes(location as TangoLocation, client);
 }
 
 export async function client({ data: task, index, use }: ClientContext<NodeTask>): Promise<Client> {

@@ -1,26 +1,11 @@
 /** A client that reads and writes one shared object, in any of the stores. */
 
 import type { Client, ClientContext } from '../../define-workload.ts';
-import type { Distribution } from '../../harness/random.ts';
-import { keyAt, keysOf, randomOf } from '../../harness/random.ts';
-import { type FileLocation, openFileAccess } from '../../stores/file-access.ts';
-import type { ObjectAccess, ObjectCalls, ObjectKind } from '../../stores/keyed-calls.ts';
-import { type LevelLocation, openLevelAccess } from '../../stores/level-access.ts';
-import { type OwnerLocation, openOwnerAccess } from '../../stores/owner-access.ts';
-import { openRedisAccess, type RedisLocation } from '../../stores/redis-access.ts';
-import { openTangoAccess, type TangoLocation } from '../../stores/tango-access.ts';
-import { openZooKeeperAccess, type ZooKeeperLocation } from '../../stores/zookeeper-access.ts';
+import { type Distribution, keyAt, keysOf, randomOf } from '../../harness/random.ts';
+import { openStore } from '../../stores/open-store.ts';
+import type { Calls, Key, Location, ObjectKind, Store } from '../../stores/store.ts';
 
-/** How a client reaches its store. It is structured-cloneable, except that a port must be transferred. */
-export type ObjectLocation =
-  | TangoLocation
-  | FileLocation
-  | LevelLocation
-  | OwnerLocation
-  | RedisLocation
-  | ZooKeeperLocation;
-
-export type ObjectTask = ObjectLocation & {
+export type ObjectTask = Location & {
   readonly object: ObjectKind;
   readonly writeRatio: number;
   readonly keys: number;
@@ -30,7 +15,15 @@ export type ObjectTask = ObjectLocation & {
   readonly burst: number;
 };
 
+/** What a client does with an object. `sequence` numbers the writes, and most kinds store it as the value. */
+export interface ObjectCalls {
+  read(key: Key): unknown;
+  write(key: Key, sequence: number): unknown;
+}
+
 const FILL_BATCH_SIZE = 256;
+/** The key that holds the value of a counter or a register. */
+const SINGLE_KEY = 0;
 /** Each client uses one seed for its keys and another for choosing between a read and a write. */
 const SEEDS_PER_CLIENT = 2;
 /** The object kinds that are populated with all keys, so that reads find them. Other kinds get one write. */
@@ -42,18 +35,19 @@ export async function client({
   index,
   use,
 }: ClientContext<ObjectTask>): Promise<Client> {
-  const access = use(await openAccess(task, task.object));
-  if (index === 0) await fill(access, task);
-  const { blocking, awaited, transact } = access;
+  const store = use(await openStore(task, task.object));
+  if (index === 0) await fill(store, task);
+  const { blocking, awaited, transact } = store;
   const operations = new Operations(task, index);
-  const blockingCall = blocking && operations.blocking(blocking);
+  const blockingCall = blocking && operations.blocking(objectOf(task.object, blocking));
   // A store that only blocks cannot run the operations of a burst concurrently. If promises are requested,
   // it runs the burst as one transaction instead.
-  const isOneTransaction = task.call === 'promise' && task.burst > 1 && blockingCall && transact;
+  const isOneTransaction =
+    task.call === 'promise' && task.burst > 1 && !awaited && blockingCall && transact;
   return {
     operationsPerCall: task.burst,
     callSync: isOneTransaction ? () => transact(blockingCall) : blockingCall,
-    call: awaited && operations.awaited(awaited),
+    call: awaited && operations.awaited(objectOf(task.object, awaited)),
     counts: operations.counts,
   };
 }
@@ -62,7 +56,7 @@ export async function client({
 class Operations {
   readonly counts = { found: 0, writes: 0 };
   readonly #task: ObjectTask;
-  readonly #key: () => number;
+  readonly #key: () => Key;
   readonly #random: () => number;
   #writeNumber = 0;
 
@@ -137,43 +131,58 @@ class Operations {
   }
 }
 
-/** Opens the object for the calling thread. */
-export async function openAccess(
-  location: ObjectLocation,
-  kind: ObjectKind,
-): Promise<ObjectAccess> {
-  switch (location.store) {
-    case 'tangolog':
-      return openTangoAccess(location, kind);
-    case 'level':
-      return openLevelAccess(location, kind);
-    case 'redis':
-      return openRedisAccess(location, kind);
-    case 'postMessage':
-      return openOwnerAccess(location, kind);
-    case 'zookeeper':
-      return openZooKeeperAccess(location, kind);
-    default:
-      return openFileAccess(location, kind);
+/** Chooses the calls that read and write an object of this kind. */
+export function objectOf(kind: ObjectKind, calls: Calls): ObjectCalls {
+  const { get, put, remove, increment, range, push, shift, work, lock } = calls;
+  const append = (_key: Key, sequence: number) => push(sequence);
+  switch (kind) {
+    case 'map':
+      return { read: get, write: put };
+    case 'sorted-map':
+      return { read: range, write: put };
+    case 'set':
+      // Every second write deletes its key.
+      return {
+        read: get,
+        write: (key, sequence) => (sequence % 2 === 0 ? put(key, 0) : remove(key)),
+      };
+    case 'counter':
+      return { read: () => get(SINGLE_KEY), write: () => increment(SINGLE_KEY) };
+    case 'register':
+      return { read: () => get(SINGLE_KEY), write: (_key, sequence) => put(SINGLE_KEY, sequence) };
+    case 'list':
+    case 'ledgers':
+      return { read: get, write: append };
+    case 'queue':
+      return { read: () => shift(), write: append };
+    case 'jobs':
+      return { read: work, write: append };
+    case 'lock':
+      return { read: lock, write: lock };
   }
 }
 
 /** Populates the object. Every write passes the number 0, because an odd number deletes from a set. */
-async function fill(
-  access: ObjectAccess,
-  { object, keys, distribution }: ObjectTask,
+export async function fill(
+  { awaited, blocking, transact }: Store,
+  {
+    store,
+    object,
+    keys,
+    distribution,
+  }: Pick<ObjectTask, 'store' | 'object' | 'keys' | 'distribution'>,
 ): Promise<void> {
-  const { awaited, blocking, transact } = access;
   const count = KINDS_WITH_KEYS.has(object) ? keys : 1;
-  if (blocking !== undefined && transact !== undefined) {
+  // A peer's file is filled fastest by one transaction.
+  if (blocking && transact && store !== 'tangolog') {
+    const { write } = objectOf(object, blocking);
     return transact(() => {
-      for (let key = 0; key < count; key++) blocking.write(keyAt(distribution, key), 0);
+      for (let key = 0; key < count; key++) write(keyAt(distribution, key), 0);
     });
   }
+  const { write } = objectOf(object, awaited as Calls);
   for (let first = 0; first < count; first += FILL_BATCH_SIZE) {
     const length = Math.min(FILL_BATCH_SIZE, count - first);
-    await Promise.all(
-      Array.from({ length }, (_, i) => awaited?.write(keyAt(distribution, first + i), 0)),
-    );
+    await Promise.all(Array.from({ length }, (_, i) => write(keyAt(distribution, first + i), 0)));
   }
 }

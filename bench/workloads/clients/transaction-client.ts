@@ -1,18 +1,14 @@
 /** A client whose transactions read some keys of a map and write others (Tango, SOSP 2013, section 6.2). */
-import { attach } from '../../../index.ts';
 import type { Client, ClientContext } from '../../define-workload.ts';
-import type { Distribution } from '../../harness/random.ts';
-import { keyAt, keysOf, randomOf } from '../../harness/random.ts';
-import type { FileLocation } from '../../stores/file-access.ts';
-import { openPairs } from '../../stores/pairs.ts';
-import type { TangoLocation } from '../../stores/tango-access.ts';
+import { type Distribution, keyAt, keysOf, randomOf } from '../../harness/random.ts';
+import { type NumberMap, openNumberMap } from '../../stores/open-store.ts';
+import type { Key, Location } from '../../stores/store.ts';
+import { attachTo, openTangolog } from '../../stores/tangolog.ts';
 
 /** Retry almost without limit, because abandoned transactions would inflate the rate. */
 const MANY_RETRIES = { retries: 1_000_000 };
 
-export type TransactionLocation = TangoLocation | FileLocation;
-
-export type TransactionTask = TransactionLocation & {
+export type TransactionTask = Location & {
   readonly reads: number;
   readonly writes: number;
   /** The number of additional keys that a transaction reads and increments. */
@@ -28,17 +24,14 @@ export type TransactionTask = TransactionLocation & {
   readonly sharePercent: number;
 };
 
-interface NumberMap {
-  get(key: number): number | undefined;
-  set(key: number, value: number): void;
-}
+type MapCalls = NumberMap['blocking'];
 
-/** The store in which one client runs its transactions. */
-interface Store extends AsyncDisposable {
+/** The maps in which one client runs its transactions. */
+interface Maps extends AsyncDisposable {
   /** The client's main map. All clients use the same one, unless `objects` is 'own'. */
-  readonly map: NumberMap;
+  readonly map: MapCalls;
   /** The common map (see `sharePercent`). It is the same as `map` if `sharePercent` is 0. */
-  readonly common: NumberMap;
+  readonly common: MapCalls;
   transactSync(body: () => void): void;
   /** Absent if the store has only blocking calls. */
   readonly transact?: (body: () => void) => Promise<void>;
@@ -56,7 +49,7 @@ export async function client({
   index,
   use,
 }: ClientContext<TransactionTask>): Promise<Client> {
-  const store = use(await openStore(task, index));
+  const store = use(await openMaps(task, index));
   const { map, common, transact } = store;
   if (task.objects !== 'shared' || index === 0) fill(store, map, keysOfClient(task, index));
   if (common !== map && index === 0) fill(store, common, keysOfClient(task, 0));
@@ -81,7 +74,7 @@ export async function client({
 export async function sumOfValues(task: TransactionTask, clients: number): Promise<number> {
   let sum = 0;
   for (let index = 0; index < (task.objects === 'shared' ? 1 : clients); index++) {
-    await using store = await openStore(task, index);
+    await using store = await openMaps(task, index);
     for (const map of new Set([store.map, store.common])) {
       for (const key of keysOfClient(task, index)) sum += map.get(key) ?? 0;
     }
@@ -89,22 +82,14 @@ export async function sumOfValues(task: TransactionTask, clients: number): Promi
   return sum;
 }
 
-async function openStore(task: TransactionTask, index: number): Promise<Store> {
+async function openMaps(task: TransactionTask, index: number): Promise<Maps> {
   if (task.store !== 'tangolog') {
-    const pairs = await openPairs(task);
-    const close = () => pairs[Symbol.asyncDispose]();
-    return {
-      map: pairs,
-      common: pairs,
-      transactSync: pairs.transact,
-      [Symbol.asyncDispose]: close,
-    };
+    const { blocking: map, transact, [Symbol.asyncDispose]: close } = await openNumberMap(task);
+    return { map, common: map, transactSync: transact, [Symbol.asyncDispose]: close };
   }
-  const tango = await attach(task.handle, { link: task.link });
-  const openMap = async (name: string): Promise<NumberMap> => {
-    const map = await tango.map<number, number>(name);
-    return { get: (key) => map.get(key), set: (key, value) => map.setSync(key, value) };
-  };
+  const tango = await attachTo(task);
+  const openMap = async (name: string) =>
+    (await openTangolog(tango, 'map', name)).blocking as MapCalls;
   const map = await openMap(task.objects === 'own' ? `own-${index}` : 'shared');
   return {
     map,
@@ -115,28 +100,28 @@ async function openStore(task: TransactionTask, index: number): Promise<Store> {
   };
 }
 
-function keysOfClient({ objects, keys, distribution }: TransactionTask, index: number): number[] {
+function keysOfClient({ objects, keys, distribution }: TransactionTask, index: number): Key[] {
   const first = objects === 'own-keys' ? index * keys : 0;
   return Array.from({ length: keys }, (_, i) => keyAt(distribution, first + i));
 }
 
-function fill(store: Store, map: NumberMap, keys: readonly number[]): void {
+function fill(store: Maps, map: MapCalls, keys: readonly Key[]): void {
   for (let first = 0; first < keys.length; first += FILL_BATCH_SIZE) {
     store.transactSync(() => {
-      for (const key of keys.slice(first, first + FILL_BATCH_SIZE)) map.set(key, 0);
+      for (const key of keys.slice(first, first + FILL_BATCH_SIZE)) map.put(key, 0);
     });
   }
 }
 
 /** Returns a function that makes the next transaction function, which uses the same keys when retried. */
-function transactionsOf(task: TransactionTask, { map, common }: Store, index: number) {
+function transactionsOf(task: TransactionTask, { map, common }: Maps, index: number) {
   const { reads, writes, updates, sharePercent, distribution, keys } = task;
   const firstKey = task.objects === 'own-keys' ? index * keys : 0;
   const nextKey = keysOf(distribution, keys, index * SEEDS_PER_CLIENT);
   const random = randomOf(index * SEEDS_PER_CLIENT + 1);
   const end = reads + writes;
   return (): (() => void) => {
-    const chosen: number[] = [];
+    const chosen: Key[] = [];
     while (chosen.length < end + updates) {
       const key = keyAt(distribution, firstKey + nextKey());
       if (!chosen.includes(key)) chosen.push(key);
@@ -147,8 +132,8 @@ function transactionsOf(task: TransactionTask, { map, common }: Store, index: nu
       let sum = 0;
       for (let i = 0; i < reads; i++) sum += (i < reads - 1 ? map : last).get(chosen[i]) ?? 0;
       const value = 1 + (sum % VALUE_LIMIT);
-      for (let i = reads; i < end; i++) (i < end - 1 ? map : last).set(chosen[i], value);
-      for (let i = end; i < chosen.length; i++) map.set(chosen[i], (map.get(chosen[i]) ?? 0) + 1);
+      for (let i = reads; i < end; i++) (i < end - 1 ? map : last).put(chosen[i], value);
+      for (let i = end; i < chosen.length; i++) map.put(chosen[i], (map.get(chosen[i]) ?? 0) + 1);
     };
   };
 }

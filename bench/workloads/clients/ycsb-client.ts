@@ -1,9 +1,13 @@
-/** A YCSB client: it chooses the operations of a mix, and checks every result. */
+/**
+ * A YCSB client: it chooses the operations of a mix, and checks every result. Records are numbered from 0,
+ * and the inserted records follow the loaded records.
+ */
+
+import { closeSync, openSync, readSync, writeSync } from 'node:fs';
 import type { Client, ClientContext } from '../../define-workload.ts';
-import { randomOf } from '../../harness/random.ts';
-import { openRecords, type RecordsLocation } from '../../stores/open-records.ts';
-import { FIELDS, type Fields, type RecordCalls } from '../../stores/record-calls.ts';
-import { AcknowledgedRecords, keyOf, scrambledOf } from '../ycsb-keys.ts';
+import { randomOf, ZIPF_EXPONENT, zipfOf } from '../../harness/random.ts';
+import { openStore } from '../../stores/open-store.ts';
+import { type Calls, FIELDS, type Fields, type Location, type Store } from '../../stores/store.ts';
 
 /** Each mix has two operations: `first` with the probability `share`, and otherwise `second`. */
 export const MIXES = {
@@ -32,21 +36,26 @@ const LOADER = 'load';
 /** Fields end with random printable text, so that they compress poorly. */
 const RANDOM = Array.from({ length: 2 ** 16 }, randomOf(0));
 const TEXT = Buffer.from(RANDOM.map((uniform) => 33 + 94 * uniform)).toString();
-const BLOCKING_STORES = ['tangolog', 'lmdb', 'sqlite'];
 
-export async function client(context: ClientContext<YcsbPlan & RecordsLocation>): Promise<Client> {
+export async function client(context: ClientContext<YcsbPlan & Location>): Promise<Client> {
   const { data, tango, use } = context;
-  const ycsb = use(new YcsbClient(use(await openRecords(data, tango)), data));
+  const store = use(await openStore(data, 'records', tango));
+  const ycsb = use(new YcsbClient(store, data));
   if (data.client === 0) await ycsb.load();
   use({ close: () => ycsb.verify() });
-  const callSync = BLOCKING_STORES.includes(data.store) ? () => ycsb.operate(true) : undefined;
-  return { callSync, call: () => ycsb.operate(false), counts: ycsb.counts };
+  const { blocking } = store;
+  return {
+    callSync: blocking && (() => ycsb.operate(blocking)),
+    call: () => ycsb.operate(),
+    counts: ycsb.counts,
+  };
 }
 
 export class YcsbClient implements Disposable {
   /** The number of operations by kind, and the store's own counts. */
   readonly counts: Record<string, number>;
-  readonly #store: RecordCalls;
+  /** The async calls, which every store has for records. Their reads may be synchronous. */
+  readonly #calls: Calls;
   readonly #plan: YcsbPlan;
   readonly #random: () => number;
   readonly #choose: (uniform: number) => number;
@@ -58,11 +67,11 @@ export class YcsbClient implements Disposable {
   #version = 0;
   #inserts = 0;
 
-  constructor(store: RecordCalls, plan: YcsbPlan) {
+  constructor(store: Store, plan: YcsbPlan) {
     const { mix, records } = plan;
     const { first, second } = MIXES[mix];
     this.counts = Object.assign(store.counts ?? {}, { [first]: 0, [second]: 0 });
-    this.#store = store;
+    this.#calls = store.awaited as Calls;
     this.#plan = plan;
     this.#random = randomOf(plan.client + 1);
     this.#acknowledged = new AcknowledgedRecords(plan.insertsPath, records);
@@ -75,21 +84,21 @@ export class YcsbClient implements Disposable {
 
   /** Inserts the initial records. */
   load(): Promise<void> {
-    return inBatches(this.#keys, (key) => this.#store.insert(key, this.#recordOf(key), false));
+    return inBatches(this.#keys, (key) => this.#calls.put(key, this.#recordOf(key)));
   }
 
   /** Runs one operation, and returns its kind or a promise of its kind. */
-  operate(blocks: boolean): unknown {
+  operate(writes = this.#calls): unknown {
     const { first, share, second } = MIXES[this.#plan.mix];
     const kind = this.#random() < share ? first : second;
     this.counts[kind]++;
-    if (kind === 'insert') return after(this.#insert(blocks), () => kind);
+    if (kind === 'insert') return after(this.#insert(writes), () => kind);
     const number = this.#choose(this.#random());
     if (kind === 'scan') return after(this.#scan(this.#keys[number]), () => kind);
     if (kind === 'read') return after(this.#read(number), () => kind);
     // As in YCSB, the read and the update of a read-modify-write are separate calls.
     const read = kind === 'update' ? undefined : this.#read(number);
-    return after(read, () => after(this.#update(number, blocks), () => kind));
+    return after(read, () => after(this.#update(number, writes), () => kind));
   }
 
   /** Rejects unless the store has this client's updates, and all the records that this client knows. */
@@ -114,26 +123,26 @@ export class YcsbClient implements Disposable {
 
   #read(number: number): Fields | Promise<Fields> {
     const key = this.#keyOf(number);
-    return after(this.#store.read(key), (fields) => checkRecord(key, fields));
+    return after(this.#calls.get(key), (fields) => checkRecord(key, fields as Fields | undefined));
   }
 
-  #update(number: number, blocks: boolean): unknown {
+  #update(number: number, writes: Calls): unknown {
     const [key, index] = [this.#keys[number], Math.floor(this.#random() * FIELDS.length)];
     this.#versions[number * FIELDS.length + index] = ++this.#version;
-    return this.#store.update(key, FIELDS[index], this.#valueOf(key, this.#plan.client), blocks);
+    return writes.setField(key, FIELDS[index], this.#valueOf(key, this.#plan.client));
   }
 
-  #insert(blocks: boolean): unknown {
+  #insert(writes: Calls): unknown {
     const { records, client, clients } = this.#plan;
     const number = records + this.#inserts++ * clients + client;
     const key = this.#keyOf(number);
-    const inserted = this.#store.insert(key, this.#recordOf(key), blocks);
+    const inserted = writes.put(key, this.#recordOf(key));
     return after(inserted, () => this.#acknowledged.add(number));
   }
 
   #scan(start: string): unknown {
     const count = 1 + Math.floor(this.#random() * SCAN_RECORDS_MAX);
-    return after(this.#store.scan(start, count), (found) => {
+    return after(this.#calls.scan(start, count), (found) => {
       let last = '';
       for (const [key, fields] of found) {
         if (last === '' ? key !== start : key <= last)
@@ -177,4 +186,82 @@ function after<T, R>(result: T | Promise<T>, next: (value: T) => R): R | Promise
 async function inBatches<T>(items: readonly T[], run: (item: T) => unknown): Promise<void> {
   for (let first = 0; first < items.length; first += BATCH_RECORDS)
     await Promise.all(items.slice(first, first + BATCH_RECORDS).map(run));
+}
+
+/** A scrambled choice hashes one of this many ranks. `RANKS_ZETA` is the sum of their weights. */
+const RANKS = 1e10;
+const RANKS_ZETA = 26.469_028_2;
+const WORD = 2 ** 32;
+/** The 64-bit FNV offset basis in two words. The FNV prime is 2 ** 40 + FNV_PRIME_LOW. */
+const FNV_BASIS = { high: 0xcbf2_9ce4, low: 0x8422_2325 };
+const FNV_PRIME_LOW = 0x1b3;
+const READ_NUMBERS_MAX = 1024;
+
+/** Returns the key of a record: `user` and the hash of its number. */
+export function keyOf(number: number): string {
+  const { high, low } = hashOf(number);
+  return `user${BigInt(high) * BigInt(WORD) + BigInt(low)}`;
+}
+
+/** Maps a uniform number in [0, 1) to a record. The popular records are scattered over all numbers. */
+export function scrambledOf(records: number): (uniform: number) => number {
+  const rankOf = zipfOf(RANKS, RANKS_ZETA);
+  return (uniform) => {
+    const { high, low } = hashOf(rankOf(uniform));
+    return ((high % records) * (WORD % records) + low) % records;
+  };
+}
+
+/**
+ * The records that a client may read, oldest first. Every client appends the number of each acknowledged
+ * insert to one file, so threads and processes agree on the order, and a slow client delays no other.
+ */
+export class AcknowledgedRecords implements Disposable {
+  readonly numbers: number[] = [];
+  readonly #file: number;
+  readonly #buffer = new Uint32Array(READ_NUMBERS_MAX);
+  #bytesRead = 0;
+  #zeta = 0;
+  #rankOf: (uniform: number) => number;
+
+  constructor(path: string, loaded: number) {
+    this.#file = openSync(path, 'a+');
+    for (let number = 0; number < loaded; number++) this.#push(number);
+    this.#rankOf = zipfOf(loaded, this.#zeta);
+  }
+
+  /** Publishes an insert AFTER the store has acknowledged it, and reads the inserts of the other clients. */
+  add(number: number): void {
+    this.#buffer[0] = number;
+    writeSync(this.#file, this.#buffer, 0, Uint32Array.BYTES_PER_ELEMENT);
+    const bytes = readSync(this.#file, this.#buffer, 0, this.#buffer.byteLength, this.#bytesRead);
+    this.#bytesRead += bytes;
+    for (let i = 0; i < bytes / Uint32Array.BYTES_PER_ELEMENT; i++) this.#push(this.#buffer[i]);
+    this.#rankOf = zipfOf(this.numbers.length, this.#zeta);
+  }
+
+  /** Maps a uniform number in [0, 1) to a record. The latest record is the most popular. */
+  latest(uniform: number): number {
+    return this.numbers[this.numbers.length - 1 - this.#rankOf(uniform)];
+  }
+
+  [Symbol.dispose](): void {
+    closeSync(this.#file);
+  }
+
+  #push(number: number): void {
+    this.#zeta += this.numbers.push(number) ** -ZIPF_EXPONENT;
+  }
+}
+
+/** Returns the absolute value of the signed FNV-1a hash of 8 bytes. A BigInt would cost more than a read. */
+function hashOf(number: number): { readonly high: number; readonly low: number } {
+  let { high, low } = FNV_BASIS;
+  for (let byte = 0, rest = number; byte < 8; byte++, rest = Math.floor(rest / 256)) {
+    const mixed = (low ^ (rest & 0xff)) >>> 0;
+    const product = mixed * FNV_PRIME_LOW;
+    high = (Math.imul(high, FNV_PRIME_LOW) + (mixed << 8) + Math.floor(product / WORD)) | 0;
+    low = product >>> 0;
+  }
+  return high < 0 ? { high: ~high, low: WORD - low } : { high, low };
 }

@@ -1,8 +1,10 @@
 /** Very short trials that check that a workload works. Their metrics are not meaningful. */
+
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../../common/text/option-values.ts';
 import { forLongEnough, within } from '../../../shared-memory/testing/within.ts';
 import type { Trial, TrialResult } from '../../sweep/trial.ts';
+import { objects } from '../object-workloads.ts';
 import { type Knobs, pointOf, type Workload } from '../workload.ts';
 
 const WARM_UP_MS = 5;
@@ -46,12 +48,11 @@ async function runChecked(workload: Workload, trial: Trial): Promise<TinyResult>
   return { ...result, seconds: trial.seconds };
 }
 
-/**
- * Returns the message with which the workload rejects a point, or a text that fails any comparison with
- * such a message if it accepts the point.
- */
-export function rejectionOf(workload: Workload, given: Knobs): string {
-  return rejectionReason(workload, given) ?? `not refused: ${JSON.stringify(given)}`;
+type Define = (name: string, body: () => Promise<void>) => void;
+
+/** Returns `define`, or the suite's `skip` if the store is not installed. */
+export function withStore(store: string, { skip }: { skip: Define }, define: Define): Define {
+  return rejectionReason(objects, { store }) === undefined ? define : skip;
 }
 
 /** Returns the message with which the workload rejects a point, or undefined if it accepts the point. */
