@@ -1,4 +1,4 @@
-/** Experiments in which threads or processes read and write objects. Most compare tangolog with other stores. */
+/** Experiments that read and write objects. Most compare tangolog with other stores. */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -268,7 +268,9 @@ function summarize(
   if (unit === 'ns' && figure === undefined) {
     const encoded = trials.flatMap(({ histograms }) => histograms[histogram] ?? []);
     if (encoded.length === 0)
-      throw new Error(`the trials were too short to yield a result: name=${name}`);
+      throw new Error(
+        `the trials were too short to yield a result: name=${name}; run without --quick`,
+      );
     const all = encoded.map((base64) => hdr.decodeFromCompressedBase64(base64));
     for (const other of all.slice(1)) all[0].add(other);
     const { value, details = {} } = latencyFromPercentiles(

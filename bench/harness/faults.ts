@@ -92,7 +92,7 @@ export function unitAloneOnItsThread(memory: LogMemory): UnitId {
   const alone = chain.find((_, i) => hosts.filter((host) => host === hosts[1 + i]).length === 1);
   if (alone === undefined)
     throw new Error(
-      `no storage unit is alone on its thread: hosts=${hosts.join(', ')}; open the log with more actorThreads`,
+      `no storage unit is alone on its thread: hosts=${hosts.join(', ')}; increase actorThreads`,
     );
   return alone;
 }

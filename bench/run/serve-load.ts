@@ -19,24 +19,19 @@ export interface RunThreadData<Workload> {
   readonly marks: SharedArrayBuffer;
 }
 
-/** The dependencies of a load. */
-export interface LoadContext<Workload, Name extends string> {
+/** The dependencies of a load: the thread's data, with the log, the counters and the marks opened. */
+export interface LoadContext<Workload, Name extends string>
+  extends Pick<RunThreadData<Workload>, 'workload' | 'thread' | 'latency'> {
   readonly tango: Tango;
-  readonly workload: Workload;
-  readonly thread: number;
   readonly counters: Counters<Name>;
-  readonly latency: Float64Array;
   readonly marks: ServiceMarks;
 }
 
 /** The methods that the main thread can call on any load. */
-export interface RunThreadControl {
-  /** Stops the load. The subclass's pending load() call resolves once nothing is in flight. */
-  pause(): void;
-}
+export type RunThreadControl = Pick<Load<unknown, string>, 'pause'>;
 
 /** The base class of one thread's load, which runs until it is paused. */
-export abstract class Load<Workload, Name extends string> implements RunThreadControl {
+export abstract class Load<Workload, Name extends string> {
   protected readonly context: LoadContext<Workload, Name>;
   protected isLoading = false;
 
@@ -44,6 +39,7 @@ export abstract class Load<Workload, Name extends string> implements RunThreadCo
     this.context = context;
   }
 
+  /** Stops the load. The subclass's pending load() call resolves once nothing is in flight. */
   pause(): void {
     this.isLoading = false;
   }
@@ -82,16 +78,9 @@ export function serveLoad<Workload, const Names extends readonly string[]>(
 ): Promise<void> {
   return serveControl(async () => {
     const data = workerData as RunThreadData<Workload>;
-    const { workload, thread } = data;
     const tango = await attach(data.tango);
-    const load = await make({
-      tango,
-      workload,
-      thread,
-      counters: new CounterTable(names, data.counters).countersOf(thread),
-      latency: data.latency,
-      marks: new ServiceMarks(data.marks),
-    });
+    const counters = new CounterTable(names, data.counters).countersOf(data.thread);
+    const load = await make({ ...data, tango, counters, marks: new ServiceMarks(data.marks) });
     return Object.assign(load, { [Symbol.asyncDispose]: () => tango.close() });
   });
 }

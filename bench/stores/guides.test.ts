@@ -4,9 +4,10 @@
  * `tangolog import`. A store that is not installed (`npm ci --prefix bench/peers`) is skipped, unless
  * `PEERS=1` is set, in which case its test fails.
  */
+
 import { deepStrictEqual } from 'node:assert';
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runInThisContext } from 'node:vm';
@@ -14,6 +15,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { open, type Tango } from '../../index.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { onThisMachine, programsOf, unmetClaim } from '../../tools/docs/programs.ts';
 import { ROOT } from '../../tools/docs/test-pages.ts';
 import { isPeerInstalled, loadPeer } from './peer-packages.ts';
@@ -31,12 +33,10 @@ function testIf(isInstalled: boolean, name: string, body: () => Promise<void>): 
 let folder = '';
 
 guides.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-guide-'));
+  folder = temporaryDirectory();
   symlinkSync(join(ROOT, 'bench/peers/node_modules'), join(folder, 'node_modules'), 'junction');
   writePrograms('moving');
 });
-
-guides.after.each(() => rmSync(folder, { recursive: true, force: true }));
 
 function writePrograms(page: string) {
   const text = readFileSync(join(ROOT, `docs/guides/${page}.md`), 'utf8');

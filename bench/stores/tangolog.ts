@@ -148,7 +148,7 @@ function mapCalls(
   };
 }
 
-/** The first `work` starts a worker. Each returns a job that has run since then, or yields if there is none. */
+/** The first `work` starts a worker. Each call counts a job that has run, or yields if there is none. */
 function jobCalls(jobs: TangoJobs<number>): Partial<Calls> {
   let unread = 0;
   let isWorking = false;

@@ -98,7 +98,7 @@ export const failover = builtIn('failover', {
   },
 });
 
-/** The failures of one trial. All times are in milliseconds, and points in time count from the load's start. */
+/** The failures of one trial. Times are in milliseconds, and points in time count from the load's start. */
 class Failures {
   readonly #kill: Victim;
   readonly #atMs: number[] = [];

@@ -40,15 +40,7 @@ export interface RateShare {
 }
 
 /** The clock of a load, and ways to wait on it. */
-export interface LoadTime {
-  now(): number;
-  yieldToEventLoop(): Promise<void>;
-  /**
-   * Resolves at `untilMs` or later. If `blocks` is true, the wait may block the event loop, so pass true
-   * only if no call is in flight.
-   */
-  wait(untilMs: number, blocks: boolean): Promise<void>;
-}
+export type LoadTime = Pick<ThreadTime, 'now' | 'yieldToEventLoop' | 'wait'>;
 
 /** A loop of blocking calls yields to the event loop this often, so that views can catch up. */
 const YIELD_EVERY_MS = 20;
@@ -71,7 +63,7 @@ export async function runLoad(
   }
   if (call === undefined)
     throw new Error(
-      `a window above 1 needs a client with call: window=${plan.window}; add call to the client, or use --window 1`,
+      `a window above 1 needs a client with call: window=${plan.window}; add call, or use --window 1`,
     );
   return plan.pace === undefined
     ? runAsyncUnpaced(call, plan, load)
@@ -248,7 +240,7 @@ const WAKE_LATE_MS = 0.15;
 const THREAD_INDEX = 0;
 
 /** The clock of a client thread. A wait sleeps for most of its duration, and then spins to end on time. */
-export class ThreadTime implements LoadTime {
+export class ThreadTime {
   readonly #clock: () => number;
   #excludedMs = 0;
   /**
@@ -281,6 +273,10 @@ export class ThreadTime implements LoadTime {
     await setImmediate();
   }
 
+  /**
+   * Resolves at `untilMs` or later. If `blocks` is true, the wait may block the event loop, so pass true
+   * only if no call is in flight.
+   */
   async wait(untilMs: number, blocks: boolean): Promise<void> {
     const timerMs = untilMs - this.now() - TIMER_LATE_MS;
     if (timerMs >= 1) await setTimeout(timerMs);

@@ -102,7 +102,9 @@ function planOf(definition: WorkloadDefinition, point: Point, url: string) {
     );
   }
   if (plan.clientsAs === 'processes' && log.link === 'mailbox') {
-    throw new UsageError('processes append to the file, so they use no mailboxes: link=mailbox');
+    throw new UsageError(
+      'processes append to the file, so they use no mailboxes: link=mailbox; use --link direct',
+    );
   }
   try {
     checkOpenOptions(log);

@@ -43,8 +43,8 @@ const RECOVERY_TIMEOUT_MS = 30_000;
  */
 const ACTOR_THREADS = 4;
 /**
- * Headroom in `attachMax` beyond the survivors. The main thread and the busy thread need it, and so does a new
- * busy thread while the killed thread is still registered.
+ * Headroom in `attachMax` beyond the survivors. The main thread and the busy thread need it, and so does
+ * a new busy thread while the killed thread is still registered.
  */
 const ATTACH_HEADROOM = 8;
 

@@ -3,16 +3,18 @@
  * Each runs as a new process with its store on disk. A visitor signs up and makes nine more requests. Three
  * of the ten requests wait for the disk.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
-import { extname, join } from 'node:path';
+import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Experiment } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
 import { isPeerInstalled } from '../../stores/peer-packages.ts';
+import { TrialFolder } from '../../workloads/trial-log.ts';
 
 const EXTENSION = extname(import.meta.url);
 const TANGOLOG_SERVICE = fileURLToPath(
@@ -67,8 +69,8 @@ export const experiment: Experiment<typeof parameters> = {
 
 /** Resolves to the requests per second of each phase. */
 async function measure(program: string, clients: number, phases: readonly number[]) {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-service-'));
-  const service = spawn(process.execPath, [program, directory], { stdio: ['ignore', 'pipe', 2] });
+  using folder = new TrialFolder(tmpdir());
+  const service = spawn(process.execPath, [program, folder.path], { stdio: ['ignore', 'pipe', 2] });
   const exited = once(service, 'exit');
   const failed = exited.then(() =>
     Promise.reject(new Error(`the service exited: program=${program}`)),
@@ -93,7 +95,6 @@ async function measure(program: string, clients: number, phases: readonly number
     for (const socket of sockets) socket.destroy();
     service.kill('SIGKILL');
     await exited;
-    rmSync(directory, { recursive: true });
   }
 }
 

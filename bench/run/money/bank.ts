@@ -123,7 +123,7 @@ export class Bank {
     for (; count < RECEIPTS_PER_TRANSACTION; count++) {
       const id = receipts.shiftSync();
       if (id === undefined) break;
-      if (!transfers.has(id)) throw new Error(`a receipt without a transfer: id=${id}`);
+      if (!transfers.has(id)) throw new Error(`a receipt has no transfer: id=${id}`);
     }
     filed.increaseSync(count);
   }
