@@ -4,29 +4,11 @@
  * compiled modules stay as they are. `--sourcemap` also writes source maps.
  */
 import './report-page.ts';
-import { readFile, writeFile } from 'node:fs/promises';
-import { relative } from 'node:path';
-import { build, type Plugin } from 'esbuild';
-import { splitConstants } from './constants.ts';
+import { writeFile } from 'node:fs/promises';
+import { build } from 'esbuild';
 
 /** The package's main module, and the entry files of the log's threads and of a pool's threads. */
 const ENTRIES = ['index', 'runtime/log-worker', 'tango-objects/pool/pool-worker'];
-
-/** Applies splitConstants to every module. Each module imports its constants from 'own:constants'. */
-const constants: Plugin = {
-  name: 'constants',
-  setup({ onLoad, onResolve }) {
-    const namespace = 'constants';
-    onLoad({ filter: /\.js$/, namespace: 'file' }, async ({ path }) => {
-      const split = splitConstants(await readFile(path, 'utf8'), 'own:constants');
-      return { contents: split.rest, pluginData: split.constants };
-    });
-    onResolve({ filter: /^own:constants$/ }, ({ importer, pluginData }) => {
-      return { path: relative('.', importer), namespace, pluginData };
-    });
-    onLoad({ filter: /./, namespace }, ({ pluginData }) => ({ contents: pluginData }));
-  },
-};
 
 await build({
   entryPoints: ENTRIES.map((name) => `dist/${name}.js`),
@@ -42,9 +24,8 @@ await build({
   outbase: 'dist',
   outdir: 'dist',
   allowOverwrite: true,
-  // Required for inlining constants. Identifiers and line breaks are preserved.
+  // Identifiers and line breaks are preserved.
   minifySyntax: true,
-  plugins: [constants],
   sourcemap: process.argv.includes('--sourcemap'),
   logLevel: 'warning',
 });
