@@ -14,6 +14,7 @@ import { experiment as mailboxLatency } from './mailboxes/ping-pong-mailbox-late
 import { experiment as tokenThroughput } from './mailboxes/token-throughput.bench.ts';
 import * as object from './object-experiments.ts';
 import { experiment as adapters } from './objects/adapters.bench.ts';
+import { experiment as checkpoints } from './objects/checkpoints.bench.ts';
 import { experiment as cluster } from './objects/cluster.bench.ts';
 import { experiment as dashboard } from './objects/dashboard.bench.ts';
 import { experiment as elements } from './objects/elements.bench.ts';
@@ -74,6 +75,7 @@ export const experiments: readonly Experiment[] = [
   dashboard,
   growth,
   structures,
+  checkpoints,
 ];
 
 export function findExperiment(name: string): Experiment | undefined {

@@ -3,10 +3,9 @@ import { TangoError } from '../../../common/tango-error.ts';
 import {
   CHECKPOINTS_ID,
   DIRECTORY_ID,
-  encodeIndexPieces,
+  encodeIndex,
   type Section,
 } from '../../../runtime/objects/base/checkpoint-index.ts';
-import { concatPieces } from '../../../runtime/objects/base/object-state.ts';
 import { rechunk } from '../../../runtime/objects/records/large-record.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -100,7 +99,7 @@ export class NewStore {
       return { object, bytes, digest, ...lowestField, parts: this.#appendParts(pieces) };
     });
     const summary = { covered, limit: covered, limitBefore: 0, aborted: [] };
-    const index = concatPieces(encodeIndexPieces({ ...summary, sections }));
+    const index = encodeIndex({ ...summary, sections });
     let record: BatchRecord = { kind: RecordKind.CHECKPOINT, index };
     while (recordBytes(record) + BATCH_HEADER_BYTES > this.#store.shape.entryBytesMax) {
       const bytes = encodeRecord(record);

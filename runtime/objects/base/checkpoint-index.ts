@@ -15,7 +15,6 @@ import { checkStoredFields } from '../../../common/unknown-format.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { decodeFirst, decodeValue, encodeValue } from '../values/value-codec.ts';
-import { SHAPED } from '../values/value-format.ts';
 import type { CheckpointSummary } from './checkpoint-table.ts';
 
 /** The id of the directory object. Objects and checkpoints use the stream ids from this one up. */
@@ -51,43 +50,15 @@ export interface CheckpointIndex extends CheckpointSummary {
 
 export const INDEX_FIELDS = ['covered', 'limit', 'limitBefore', 'aborted', 'relocated', 'sections'];
 export const SECTION_FIELDS = ['object', 'bytes', 'digest', 'lowest', 'parts'];
-const INDEX_DESCRIPTION = 'the index of a checkpoint';
 /** The number of properties in `CheckpointSummary`, which are encoded first. */
 const SUMMARY_FIELD_COUNT = 4;
-const SHAPED_HEAD = Uint8Array.of(SHAPED);
 
-/**
- * Encodes the index in pieces that together form one encoded value (value-format.ts). There may be a section
- * for every object, so the caller can yield to the event loop between pieces.
- */
-export function* encodeIndexPieces(index: CheckpointIndex): Iterable<Uint8Array> {
+/** Encodes an index as one value (value-format.ts), with its fields in the order of INDEX_FIELDS. */
+export function encodeIndex(index: CheckpointIndex): Uint8Array {
   const { covered, limit, limitBefore, aborted, relocated, sections } = index;
   const optional = relocated !== undefined && { relocated };
-  const head = encodeValue(
-    { covered, limit, limitBefore, aborted, ...optional, sections: [] },
-    INDEX_DESCRIPTION,
-  );
-  // Drop the last byte, which is the empty `sections` array.
-  yield head.subarray(0, -1);
-  // Obtain the array header by encoding an array of one-byte elements and dropping the elements.
-  const list = encodeValue(new Array(sections.length).fill(0), INDEX_DESCRIPTION);
-  yield list.subarray(0, list.length - sections.length);
-  // A shape is a list of property names, which is stored once. Shape 0 belongs to the index itself.
-  const shapes = [''];
-  for (const section of sections) {
-    const names = Object.keys(section).join();
-    const shape = shapes.indexOf(names);
-    if (shape === -1) {
-      shapes.push(names);
-      yield encodeValue(section, INDEX_DESCRIPTION);
-    } else {
-      const values = encodeValue(Object.values(section), INDEX_DESCRIPTION);
-      // Replace the array's one-byte header with the number of the shape.
-      values[0] = shape;
-      yield SHAPED_HEAD;
-      yield values;
-    }
-  }
+  const fields = { covered, limit, limitBefore, aborted, ...optional, sections };
+  return encodeValue(fields, 'the index of a checkpoint');
 }
 
 /**
@@ -106,7 +77,10 @@ export function decodeIndex(bytes: Uint8Array, position: Position): CheckpointIn
   throw new TangoError('ERR_CORRUPT', text, { position });
 }
 
-/** Decodes only the `CheckpointSummary` fields of an index and skips the sections. */
+/**
+ * Decodes only the `CheckpointSummary` fields of an index and skips the sections. This upholds the promise
+ * that the cost of opening an object is independent of the number of objects (counted-work.test.ts).
+ */
 export function decodeSummary(bytes: Uint8Array, position: Position): CheckpointSummary {
   const summary = decodeFirst(bytes, SUMMARY_FIELD_COUNT) as CheckpointSummary | undefined;
   return isSummary(summary) ? summary : decodeIndex(bytes, position);

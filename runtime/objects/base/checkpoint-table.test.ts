@@ -8,10 +8,7 @@ import { Judge } from '../playback/judge.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import type { LogClient } from '../records/log.ts';
 import { RecordKind } from '../records/record.ts';
-import { encodeValue } from '../values/value-codec.ts';
-import { type CheckpointIndex, decodeSummary, encodeIndexPieces } from './checkpoint-index.ts';
 import { CheckpointTable, type PositionedSummary } from './checkpoint-table.ts';
-import { concatPieces } from './object-state.ts';
 
 const table = suite('checkpoint-table');
 const SPAN = 400;
@@ -182,31 +179,5 @@ table(
     );
   },
 );
-
-const anyIndex: fc.Arbitrary<CheckpointIndex> = fc.record({
-  covered: fc.nat(2 ** 40),
-  limit: fc.nat(),
-  limitBefore: fc.nat(),
-  aborted: fc.array(fc.tuple(fc.nat(), fc.nat(9)), { maxLength: 20 }),
-  sections: fc.array(
-    fc
-      .tuple(fc.nat(2 ** 40), fc.nat(), fc.integer(), fc.option(fc.nat()), fc.array(fc.nat()))
-      .map(([object, bytes, digest, lowest, parts]) => {
-        return { object, bytes, digest, ...(lowest !== null && { lowest }), parts };
-      }),
-    { maxLength: 40 },
-  ),
-});
-
-table('an index encoded in pieces equals the index encoded as one value', () => {
-  fc.assert(
-    fc.property(anyIndex, (index) => {
-      const bytes = concatPieces(encodeIndexPieces(index));
-      assert.equal(Buffer.from(bytes), Buffer.from(encodeValue(index, 'it')));
-      const { sections: _, ...verdicts } = index;
-      assert.equal(decodeSummary(bytes, 0), verdicts);
-    }),
-  );
-});
 
 table.run();

@@ -18,7 +18,7 @@ export function detachedObject<O>(
   updateAt: (at: LogReference) => Update | undefined = () => undefined,
 ): NewObject<O> {
   const throwReadOnly = (): never => {
-    const text = `cannot change a read-only copy of an object: object=${name}`;
+    const text = `a read-only copy of an object cannot be changed: object=${name}; change the live object`;
     throw new TangoError('ERR_UNSUPPORTED', text, { object: name });
   };
   const isInBody = (): boolean => running.length > 0;

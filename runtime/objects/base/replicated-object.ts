@@ -8,12 +8,11 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { trimmedError } from '../records/entry-loader.ts';
 import { timeSliced } from '../records/log.ts';
 import { isSameLocation, type LogReference } from '../records/log-reference.ts';
-import { RELOCATION_KEYS, type Update } from '../records/record.ts';
+import { type ObjectId, RELOCATION_KEYS, type Update } from '../records/record.ts';
 import { updateOf } from '../records/record-writer.ts';
 import { encodeKey } from '../values/object-key.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
-import { GuardedRestore } from './guarded-restore.ts';
 import { inTransactionError, type ObjectBinding } from './object-binding.ts';
 import {
   concatFrozen,
@@ -31,8 +30,17 @@ import {
 import { appendedChangeError, isVersionUpdate, ViewVersion } from './object-version.ts';
 import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
-import { dueUpdates, estimateGrowth } from './size-hooks.ts';
-import { ELEMENT_COUNT, NEXT_DEADLINE, type SizeHooks } from './state-growth.ts';
+import {
+  canEstimateGrowth,
+  DUE_OPERATIONS,
+  type EarlierRemovals,
+  ELEMENT_COUNT,
+  FREES_UNKNOWN,
+  GROWTH_OF,
+  NEXT_DEADLINE,
+  type SizeHooks,
+} from './state-growth.ts';
+import type { TableRestoring } from './table-state.ts';
 import { restoringTableOf, type TableView, tableViewOf } from './table-view.ts';
 import {
   type EncodedOperation,
@@ -542,4 +550,90 @@ export abstract class ReplicatedObject<Operation = unknown> {
       this.#failure = failures.restoreFailedError(this.name, cause);
     }
   }
+}
+
+interface RestoreListener {
+  /** Called just before the view is replaced. */
+  beforeEnd(): void;
+  /** Called last, with undefined if the restore has succeeded. */
+  ended(failure: TangoError | undefined): void;
+}
+
+/** Runs the steps of a restore, and turns the first error that a step throws into a failure of the view. */
+class GuardedRestore {
+  readonly #name: string;
+  readonly #listener: RestoreListener;
+  #failure: TangoError | undefined;
+
+  constructor(name: string, listener: RestoreListener) {
+    this.#name = name;
+    this.#listener = listener;
+  }
+
+  /** See Player.restoring. */
+  ofSlices(start: () => Restoring): { take(slice: Uint8Array): void; end(): void } {
+    const restoring = this.#guarded(start);
+    return {
+      take: (slice) => this.#guarded(() => restoring?.take(decodeValue(slice))),
+      end: () => this.#end(() => restoring?.end()),
+    };
+  }
+
+  /** See Player.restoringTable. */
+  ofTable(start: () => TableRestoring): TableRestoring {
+    const restoring = this.#guarded(start);
+    return {
+      steps: this.#steps(restoring?.steps ?? []),
+      end: () => this.#end(() => restoring?.end()),
+    };
+  }
+
+  *#steps(steps: Iterable<void>): Iterable<void> {
+    try {
+      yield* steps;
+    } catch (cause) {
+      this.#failure = failures.restoreFailedError(this.#name, cause);
+    }
+  }
+
+  #end(end: () => void): void {
+    this.#listener.beforeEnd();
+    this.#guarded(end);
+    this.#listener.ended(this.#failure);
+  }
+
+  /** Runs `step` unless an earlier step has failed. */
+  #guarded<T>(step: () => T): T | undefined {
+    try {
+      return this.#failure === undefined ? step() : undefined;
+    } catch (cause) {
+      this.#failure = failures.restoreFailedError(this.#name, cause);
+      return undefined;
+    }
+  }
+}
+
+/** See Player.growthOf. Never throws. */
+function estimateGrowth(
+  object: SizeHooks,
+  update: Update,
+  earlier?: EarlierRemovals,
+): number | undefined {
+  const { operation, bytes, start, end } = update;
+  // An update without bytes is the drop of the whole object, for objects of any class.
+  if (start === end) return FREES_UNKNOWN;
+  try {
+    if (!canEstimateGrowth(object)) return undefined;
+    return object[GROWTH_OF]?.(operation ?? decodeValue(bytes, start, end), earlier);
+  } catch {
+    // The operation is unknown, or the log cannot be read. Applying the update reports that.
+    return undefined;
+  }
+}
+
+/** See Player.dueUpdates. */
+function dueUpdates(object: SizeHooks, id: ObjectId, now: number, count: number): Update[] {
+  const due = object[DUE_OPERATIONS]?.(now, count) ?? [];
+  // `() => 1` says that each operation is one array around the application's values. See encodeValue().
+  return due.map(([key, operation]) => updateOf(id, [encodeKey(key)], operation, () => 1));
 }

@@ -15,7 +15,7 @@ export function applyFailedError(object: string, position: Position, cause: unkn
     const text = `${cause.message}, object=${object}, position=${position}`;
     return new UnknownFormatError(text, details);
   }
-  const text = `apply() of ${object} failed: position=${position}`;
+  const text = `apply() of ${object} failed: position=${position}; see the error's cause`;
   return new TangoError('ERR_CORRUPT', text, details);
 }
 
@@ -24,10 +24,13 @@ export function restoreFailedError(object: string, cause: unknown): TangoError {
   if (cause instanceof UnknownFormatError) {
     return new UnknownFormatError(`${cause.message}, object=${object}`, { object, cause });
   }
-  return new TangoError('ERR_CORRUPT', `restore() of ${object} failed`, { object, cause });
+  return new TangoError('ERR_CORRUPT', `restore() of ${object} failed; see the error's cause`, {
+    object,
+    cause,
+  });
 }
 
 export function rollbackFailedError(object: string, cause: unknown): TangoError {
-  const text = `the changes of a transaction cannot be rolled back: object=${object}`;
+  const text = `the changes of a transaction cannot be rolled back: object=${object}; see the error's cause`;
   return new TangoError('ERR_CORRUPT', text, { object, cause });
 }

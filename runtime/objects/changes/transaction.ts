@@ -10,7 +10,7 @@ import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { type SpeculativePlayer, UndoScopes } from '../base/undo-scopes.ts';
 import type { Durability, Position } from '../records/log.ts';
-import { LINEAR_SEARCH_MAX, ReadKeys } from '../records/read-set.ts';
+import { ReadKeys } from '../records/read-set.ts';
 import {
   type Commit,
   type ObjectId,
@@ -25,6 +25,9 @@ import type { ObjectKey } from '../values/object-key.ts';
 const NO_EFFECT = 2 ** 30 - 1;
 /** `#firstChangeIndexes` while only one object has been changed. It is shared to save an allocation. */
 const FIRST_ONLY = [0];
+
+/** Up to this many reads are searched without an index. */
+const LINEAR_SEARCH_MAX = 8;
 
 /** A shared empty array. The first element replaces it, since push() would allocate space for 17 elements. */
 const NO_ELEMENTS: never[] = [];

@@ -1,6 +1,8 @@
 /**
  * Makes changes wait while the log has no space for them. Compaction normally stays ahead of the changes, so
  * a change waits only if changes have outrun the checkpoints, or if a hold prevents trimming.
+ *
+ * The limits here are promises (protocol.md#limit).
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import { describeSizes, type Position, type Procedure, pause } from '../records/log.ts';

@@ -3,6 +3,8 @@
  * checkpoints would duplicate the work and use twice the space. The thread whose mark comes first in the
  * log continues. Other threads yield as long as that thread is alive and appends heartbeats. Within a
  * process, AdvisoryLock.CHECKPOINT in shared memory serves the same purpose.
+ *
+ * This upholds protocol.md#when-to-checkpoint, and the space for checkpoints in protocol.md#limit.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import { isSameProcess } from '../../../shared-memory/process-table.ts';

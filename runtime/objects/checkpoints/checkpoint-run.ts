@@ -16,16 +16,22 @@ import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import {
   CHECKPOINTS_ID,
   type CheckpointIndex,
-  encodeIndexPieces,
+  encodeIndex,
   type Section,
 } from '../base/checkpoint-index.ts';
-import { concatPieces } from '../base/object-state.ts';
+import type { CheckpointSummary } from '../base/checkpoint-table.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
 import { lowestReferenceIn } from '../playback/checkpoints-in-log.ts';
 import type { Playback } from '../playback/playback.ts';
-import { allocateOnDisk, type Position, type Procedure, TimeSlice } from '../records/log.ts';
+import { lowestOf } from '../records/large-record.ts';
+import {
+  allocateOnDisk,
+  type LogClient,
+  type Position,
+  type Procedure,
+  TimeSlice,
+} from '../records/log.ts';
 import { type BatchRecord, type Mark, type ObjectId, RecordKind } from '../records/record.ts';
-import { abortedFrom } from './aborted-range.ts';
 import { type CheckpointElection, overtakenError } from './checkpoint-election.ts';
 import type { Companions } from './companions.ts';
 import type { RecordAppender } from './record-appender.ts';
@@ -131,7 +137,8 @@ export class CheckpointRun {
       const collected = yield* this.#tryCollect(attempt === 0);
       if (this.#isComplete(collected)) return collected;
     }
-    const text = 'cannot write a checkpoint, because objects were created during every attempt';
+    const text =
+      'the checkpoint failed because objects were created during every attempt; call checkpoint() again';
     throw new TangoError('ERR_TIMEOUT', text);
   }
 
@@ -191,15 +198,9 @@ export class CheckpointRun {
   /** Encodes the index and appends the checkpoint record. Returns the position of the record. */
   *#appendRecord(index: CheckpointIndex): Procedure<Position> {
     const { client } = this.#context;
-    const pieces: Uint8Array[] = [];
-    const timeSlice = new TimeSlice(client.context);
-    for (const piece of encodeIndexPieces(index)) {
-      pieces.push(piece);
-      if (timeSlice.isOver()) yield* timeSlice.next();
-    }
     // Give up if a newer checkpoint has led to a trim that may have removed the parts of this checkpoint.
     if (client.memory.sequencer.trimMark() > index.covered) throw overtakenError(index.covered);
-    const record: BatchRecord = { kind: RecordKind.CHECKPOINT, index: concatPieces(pieces) };
+    const record: BatchRecord = { kind: RecordKind.CHECKPOINT, index: encodeIndex(index) };
     return yield* this.#tools.appender.record(record, [CHECKPOINTS_ID]);
   }
 
@@ -223,7 +224,41 @@ export class CheckpointRun {
       : (['ERR_LOG_FULL', 'log'] as const);
     throw new TangoError(
       code,
-      `the ${place} has no space for a checkpoint: needed=${needed}, free=${free}`,
+      `the ${place} has no space for a checkpoint: needed=${needed}, free=${free}; delete something`,
     );
   }
+}
+
+/**
+ * Lists the aborted records in [limit, covered). These entries stay in the log, because transactions in
+ * progress may conflict with them, and a view that starts at `covered` cannot judge them itself.
+ *
+ * A large record is stored in several entries, its parts. If one
+ * in that range has not aborted and depends on entries below `limit`, the returned `limit` is lowered.
+ */
+function* abortedFrom(
+  client: LogClient,
+  playback: Playback,
+  { limit: from, covered, limitBefore }: Omit<CheckpointSummary, 'aborted'>,
+): Procedure<CheckpointSummary> {
+  const { loader, judge } = playback;
+  const aborted: [Position, number][] = [];
+  const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
+  let limit = from;
+  // Entries below the previous limit need no verdict, and were judged under other limits.
+  for (let position = Math.max(from, limitBefore); position < covered; position++) {
+    if (timeSlice.isOver()) yield* timeSlice.next();
+    const batch = yield* loader.load(position);
+    if (typeof batch === 'string') continue;
+    const records = yield* judge.reassemble(position, batch.records);
+    const abortedIndexes = yield* judge.decide(position, records);
+    for (const index of abortedIndexes) aborted.push([position, index]);
+    // Threads that judge commits with this checkpoint need the parts of a large record.
+    for (const [index, record] of batch.records.entries()) {
+      if (record.kind !== RecordKind.LARGE || abortedIndexes.has(index)) continue;
+      limit = Math.min(limit, lowestOf(record));
+    }
+  }
+  if (limit === from) return { covered, limit, limitBefore, aborted };
+  return yield* abortedFrom(client, playback, { limit, covered, limitBefore });
 }

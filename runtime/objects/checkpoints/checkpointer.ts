@@ -3,7 +3,7 @@
  * checkpoint is due, and checkpoint-run.ts writes it.
  *
  * Normally only one thread writes a checkpoint at a time; the exception is a takeover from a stalled writer
- * (writer-watch.ts). The writer holds AdvisoryLock.CHECKPOINT while it writes, and checkpoint-election.ts
+ * (WriterWatch). The writer holds AdvisoryLock.CHECKPOINT while it writes, and checkpoint-election.ts
  * extends this across processes. Within a thread, checkpoints and measurements share one encoder, and a
  * checkpoint cancels a measurement.
  */

@@ -1,5 +1,6 @@
 /**
- * Decides when to write a checkpoint and how much to trim. The rules are the same for every backend:
+ * Decides when to write a checkpoint and how much to trim. The rules are promises, the same for every backend
+ * (protocol.md#when-to-checkpoint and protocol.md#history):
  *
  *   checkpoint   when the garbage is at least twice the cost, and at least 4 MiB (less in a small log)
  *   trim         up to the newest checkpoint that has `historyBytes` of changes after it (history-trimmer.ts)
@@ -7,9 +8,9 @@
  * The cost is the size of the checkpoint. The garbage is the part of the log that the checkpoint would
  * replace, less the cost (log-garbage.ts).
  *
- * Large views get earlier checkpoints (table-schedule.ts), as long as those leave space for the history.
+ * Large views get earlier checkpoints (TableSchedule), as long as those leave space for the history.
  * A thread that only reads such views leaves those checkpoints, and trims, to the threads that change them
- * (other-writers.ts).
+ * (OtherWriters).
  *
  * Checkpoints and trims happen earlier if the log nears its size limit or the disk fills up, in which case
  * less than `historyBytes` is retained. Checkpoints are exempt from the size limit, and changes must leave
@@ -21,9 +22,11 @@
 import { nominalBytes } from '../../../actors/log-memory.ts';
 import { Counter } from '../../../actors/thread-counters.ts';
 import type { UsageSnapshot } from '../../../shared-memory/log-usage.ts';
+import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import {
   Deferred,
+  type LogClient,
   type Position,
   type Procedure,
   pause,
@@ -36,10 +39,7 @@ import type { Checkpointer } from './checkpointer.ts';
 import { HistoryTrimmer } from './history-trimmer.ts';
 import type { LargeViews } from './large-views.ts';
 import { LogGarbage } from './log-garbage.ts';
-import { OtherWriters } from './other-writers.ts';
 import type { CheckpointContext } from './state-encoder.ts';
-import { TableSchedule } from './table-schedule.ts';
-import { WriterWatch } from './writer-watch.ts';
 
 /**
  * A checkpoint is due when the garbage is this many times its cost. Checkpoints then add at most half to
@@ -181,8 +181,7 @@ export class Compaction {
       this.isOverdue() ||
       (this.#isStateStartDue && !this.#otherWriters.areActive) ||
       this.#isTrimDue() ||
-      this.#isCheckpointDue() ||
-      this.#tables.isPlayDue()
+      this.#isCheckpointDue()
     );
   }
 
@@ -219,7 +218,6 @@ export class Compaction {
         yield* this.history.advanceStateStart();
       }
       if (this.#isTrimDue()) yield* this.#trim();
-      if (this.#tables.isPlayDue()) yield* this.#tables.play();
       if (isForced || this.#isCheckpointDue()) yield* this.#tryCheckpoint(isForced);
       if (client.counters.get(Counter.CHECKPOINTS) !== written) yield* this.#afterCheckpoint();
     } finally {
@@ -369,5 +367,172 @@ export class Compaction {
     // Disk space is freed only when the trim has been persisted.
     if (sequencer.trimMark() !== trimMark && client.space.isBoundByDisk())
       yield* untilTrimsDurable(client);
+  }
+}
+
+/**
+ * A checkpoint is due when the overlays reach this share of its cost: while the log is being written, once it
+ * is idle, and at close(). With etcd, every process receives each checkpoint, so only REMOTE_SHARE applies.
+ */
+const [BUSY_SHARE, IDLE_SHARE, CLOSE_SHARE, REMOTE_SHARE] = [1 / 2, 1 / 16, 1 / 256, 1];
+/** The overlays must also reach this share of the threshold for tables. */
+const THRESHOLD_SHARE = 1 / 4;
+/** The log is idle if its tail has not moved for this many calls of maintain(). */
+const IDLE_POLLS = 2;
+
+/**
+ * Decides when large views need an early checkpoint. Each thread holds its own copy of the changes since a
+ * table, and each new thread has to play them. The shares above uphold the promise that these changes stay
+ * small, so that a new thread or a restart reads at once (docs/operations/memory.md, "Large maps").
+ */
+class TableSchedule {
+  readonly #context: CheckpointContext;
+  readonly #views: LargeViews;
+  readonly #garbage: LogGarbage;
+  #tail: Position = -1;
+  #idlePolls = 0;
+
+  constructor(context: CheckpointContext, views: LargeViews, garbage: LogGarbage) {
+    this.#context = context;
+    this.#views = views;
+    this.#garbage = garbage;
+  }
+
+  /** Call periodically. Returns true if the log has just become idle, which may make a checkpoint due. */
+  maintain(): boolean {
+    const tail = this.#context.client.tail();
+    this.#idlePolls = tail === this.#tail ? this.#idlePolls + 1 : 0;
+    this.#tail = tail;
+    return this.#idlePolls === IDLE_POLLS && !this.#views.isEmpty;
+  }
+
+  isCheckpointDue(): boolean {
+    if (this.#views.isEmpty) return false;
+    const bytesMax = this.#bytesMax();
+    // playedBytes() is a cheap upper bound for newBytes(), which encodes a sample of each overlay.
+    return this.#views.playedBytes() >= bytesMax && this.#views.newBytes() >= bytesMax;
+  }
+
+  /** Whether a checkpoint at close() would save the next open enough playback. */
+  isDueAtClose(): boolean {
+    const { client, playback } = this.#context;
+    // A thread that has not played the newest checkpoint yet cannot know whether it has tables.
+    const mayUseTables =
+      playback.position < client.memory.usage.stateStart() && this.#views.areStatesLarge;
+    return (
+      (this.#views.usesTables || mayUseTables) &&
+      this.#garbage.bytes() >= this.#bytesFor(CLOSE_SHARE)
+    );
+  }
+
+  #isIdle(): boolean {
+    return this.#idlePolls >= IDLE_POLLS && this.#context.client.isTail(this.#tail);
+  }
+
+  #bytesMax(): number {
+    if (this.#context.client.memory.capabilities.isRemote) return this.#bytesFor(REMOTE_SHARE);
+    return this.#bytesFor(this.#isIdle() ? IDLE_SHARE : BUSY_SHARE);
+  }
+
+  #bytesFor(share: number): number {
+    return Math.max(THRESHOLD_SHARE * this.#views.bytesMin, share * this.#garbage.cost());
+  }
+}
+
+type PlayedViews = Pick<LargeViews, 'playedBytes'>;
+
+/**
+ * Detects that this thread only reads large views while other threads of its process change them. It then
+ * leaves early checkpoints and trims to those threads. A checkpoint encodes the whole state, and a trim
+ * rereads every change made meanwhile (replaced-range.ts). A reader that did either would fall behind the
+ * log, and its next reads would have to catch up.
+ *
+ * Benchmark: `tangolog bench large-maps`, row "overwrites, reader pause".
+ */
+export class OtherWriters {
+  /** Whether only other threads changed large views between the last two polls. Read-only outside. */
+  areActive = false;
+  readonly #client: LogClient;
+  readonly #views: PlayedViews;
+  #lastPoll = { ownAppends: 0, processAppends: 0, playedBytes: 0 };
+
+  constructor(client: LogClient, views: PlayedViews) {
+    this.#client = client;
+    this.#views = views;
+  }
+
+  /** Call periodically. Returns true if `areActive` has just become false, which may make compaction due. */
+  maintain(): boolean {
+    const { counters, memory } = this.#client;
+    const [last, wereActive] = [this.#lastPoll, this.areActive];
+    const poll = {
+      ownAppends: counters.get(Counter.APPENDS),
+      processAppends: memory.counters.sum().appends,
+      playedBytes: this.#views.playedBytes(),
+    };
+    this.#lastPoll = poll;
+    // Appends alone are not enough: a thread that appends only raw entries may never trim.
+    this.areActive =
+      poll.ownAppends === last.ownAppends &&
+      poll.processAppends !== last.processAppends &&
+      poll.playedBytes !== last.playedBytes;
+    return wereActive && !this.areActive;
+  }
+
+  /** Makes this thread responsible for compaction until the next poll. */
+  reset(): void {
+    this.areActive = false;
+  }
+}
+
+/** How long the writer may miss heartbeats. A large state adds time, since it may be encoded in one step. */
+const SILENT_MS = 200;
+/** The assumed speed of that encoding. */
+const BYTES_PER_MS = 20_000;
+
+/**
+ * Detects that the thread writing a checkpoint has stalled, for example because its event loop is blocked.
+ * It upholds the promise that another thread then takes over (protocol.md#when-to-checkpoint).
+ */
+class WriterWatch {
+  readonly #client: LogClient;
+  #lastObserved = { writer: 0, beats: 0, ms: 0 };
+  /** Scales the timeout, and doubles with each takeover in a row so that an overloaded machine can finish. */
+  #factor = 1;
+
+  constructor(client: LogClient) {
+    this.#client = client;
+  }
+
+  /**
+   * The incarnation of the live thread of this process that is writing a checkpoint, or 0 if there is none.
+   */
+  get incarnation(): number {
+    const { memory, membership } = this.#client;
+    const writer = memory.views.owner(AdvisoryLock.CHECKPOINT);
+    return writer !== 0 && membership.lives(writer) ? writer : 0;
+  }
+
+  /** Polls the heartbeat. Returns true if it has been silent too long for a checkpoint of about `bytes`. */
+  isBlocked(bytes: number): boolean {
+    const { context, memory } = this.#client;
+    const observed = {
+      writer: this.incarnation,
+      beats: memory.views.checkpointBeats(),
+      ms: context.now(),
+    };
+    if (observed.writer === 0) this.#factor = 1;
+    if (
+      observed.writer !== this.#lastObserved.writer ||
+      observed.beats !== this.#lastObserved.beats
+    )
+      this.#lastObserved = observed;
+    if (
+      observed.writer === 0 ||
+      observed.ms - this.#lastObserved.ms <= this.#factor * (SILENT_MS + bytes / BYTES_PER_MS)
+    )
+      return false;
+    this.#factor *= 2;
+    return true;
   }
 }

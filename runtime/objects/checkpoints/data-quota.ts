@@ -3,11 +3,11 @@
  * capacity. It leaves a margin, so an estimate of the data is sufficient. The quota never rejects a change
  * that frees data, although a full disk can. There is no quota if compaction is disabled.
  *
- * Each checkpoint measures the data, except one that another thread has requested. Well below the quota,
- * every byte appended since then counts as growth, and changes are not examined. Near the quota, each change
- * is tracked: its object estimates its growth (growth.ts). The data is measured again only if too many
- * untracked bytes were appended, after a bulk removal such as clear(), or before a rejection if the estimate
- * may be too high.
+ * Each checkpoint measures the data. Well below the quota, every byte appended since then counts as growth,
+ * and changes are not examined. Near the quota, each change is tracked: its object estimates its growth
+ * (growth.ts). The data is measured again only if too many untracked bytes were appended, after a bulk
+ * removal such as clear(), or before a rejection if the estimate may be too high. The shares below uphold
+ * protocol.md#limit, and size-limit.test.ts checks that repeated rejections do not measure again.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import type { DataEstimate } from '../../../shared-memory/log-usage.ts';

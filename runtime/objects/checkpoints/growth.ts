@@ -13,6 +13,7 @@ import {
 /**
  * If encoding the state after each change would exceed this many bytes in total, it is encoded only after the
  * last change, and the growth is divided equally among the changes.
+ * Benchmark: `tangolog bench checkpoints`, row "update near the data limit".
  */
 const ENCODED_BYTES_MAX = 16 * 1024 * 1024;
 

@@ -14,7 +14,10 @@ export class HistoryTrimmer {
   readonly #checkpoints = new KnownCheckpoints();
   /** Checkpoints below this position cannot be found, because the file is damaged there. */
   #readableFrom: Position = 0;
-  /** Caches replacedBy(), which may read many entries, by the position of the checkpoint record. */
+  /**
+   * Caches replacedBy(), which may read many entries, by the position of the checkpoint record.
+   * Benchmark: `tangolog bench large-maps`, row "overwrites, reader pause".
+   */
   readonly #replaced = new Map<Position, Position>();
 
   constructor(context: CheckpointContext, historyBytes: number) {

@@ -21,8 +21,7 @@ import {
   unlessCancelled,
 } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
-import { nextBackgroundSlice } from './read-priority.ts';
-import type { CheckpointContext } from './state-encoder.ts';
+import { type CheckpointContext, nextBackgroundSlice } from './state-encoder.ts';
 
 /** How often a small view is checked while it plays as many bytes as the threshold for tables. */
 const CHECKS_PER_THRESHOLD = 16;
@@ -37,8 +36,6 @@ export class LargeViews {
   readonly #context: CheckpointContext;
   /** The views that are large or have a table. */
   readonly #views = new Map<ObjectId, TableView>();
-  /** The views whose last rebase skipped its table. */
-  readonly #haveSkipped = new WeakSet<TableView>();
   /** The position after the mark at which the rebases began, until its record has been played. */
   #covered: Position | undefined;
   #hasCheckpointTables = false;
@@ -162,13 +159,6 @@ export class LargeViews {
     const { client, playback } = this.#context;
     // Yield first, so that the work does not run inside the playback pass that reached the record.
     yield* pause(0);
-    // A thread that is catching up skips a table that a later checkpoint has already replaced. It never skips
-    // two in a row, because with frequent checkpoints every table may have been replaced by now.
-    const isReplaced = section.parts[0] < client.memory.usage.stateStart();
-    if (!this.#haveSkipped.delete(view) && isReplaced) {
-      this.#haveSkipped.add(view);
-      return;
-    }
     const isTable = section.digest === TABLE_DIGEST;
     const state = isTable ? yield* loadTable(client, playback.loader, section) : undefined;
     const steps = view.rebaseSteps(rebase, state);

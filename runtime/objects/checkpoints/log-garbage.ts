@@ -1,6 +1,8 @@
 /**
  * Estimates the size of the next checkpoint (its cost), and the space that it would free (the garbage): the
  * bytes of the log that it would replace, less its cost.
+ *
+ * The minimums and the estimate of deletions are promises (protocol.md#when-to-checkpoint).
  */
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import { dataBytesOf } from '../base/state-growth.ts';

@@ -32,7 +32,7 @@ import { CHANGE_BYTES_MAX } from '../values/value-limits.ts';
 const PART_BYTES_MIN = 16;
 /** The approximate size of a state's section in a checkpoint index, without the positions of its parts. */
 const SECTION_BYTES = 32;
-/** Entries are sized so that this many fill a chunk of a storage unit with little waste. */
+/** This many entries fill a chunk of a storage unit with little waste, which protocol.md#limit relies on. */
 const ENTRIES_PER_CHUNK = 8;
 /** The maximum overhead of an entry without streams. */
 const ENTRY_BYTES = entryFootprint(0, 0, 0) + ENTRY_ALIGNMENT;
@@ -162,7 +162,7 @@ export class RecordAppender {
     const payload = encodeBatch(this.#client.incarnation, 0, records);
     const { entryBytesMax } = this.#client.memory.sizes;
     if (payload.length > entryBytesMax) {
-      const text = `a checkpoint cannot be written in entries of at most ${entryBytesMax} bytes`;
+      const text = `entries are too small for a checkpoint: entryBytesMax=${entryBytesMax}; raise it`;
       throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
     }
     const index = positions.push(-1) - 1;

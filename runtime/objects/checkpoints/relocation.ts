@@ -33,7 +33,10 @@ type Step = Map<ObjectId, { readonly player: Player; readonly references: LogRef
 
 /** The references are divided into about this many steps, or more if the steps would be too large. */
 const STEPS = 16;
-/** A step is sorted without yielding. It exceeds this size only if one bucket has many references. */
+/**
+ * A step is sorted without yielding. It exceeds this size only if one bucket has many references.
+ * Benchmark: `tangolog bench checkpoints`, row "longest pause, values in the log".
+ */
 const STEP_REFERENCES_MAX = 8192;
 /** The references are first distributed over this many equal ranges of positions, then merged into steps. */
 const BUCKETS = 4096;

@@ -7,9 +7,8 @@ import { EncodedState, type FrozenBytes } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
 import type { ViewScan } from '../base/view-scan.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
-import { type Procedure, TimeSlice } from '../records/log.ts';
+import { type Procedure, pause, TimeSlice } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
-import { nextBackgroundSlice } from './read-priority.ts';
 
 export interface CheckpointContext
   extends Pick<ThreadContext, 'client' | 'link' | 'playback' | 'holds'> {
@@ -109,4 +108,23 @@ export class StateEncoder {
     this.#frozen.delete(object);
     yield* thaw?.() ?? [];
   }
+}
+
+/** The longest time for which background work waits after each time slice. */
+const READ_PRIORITY_MS = 20;
+
+/**
+ * Like TimeSlice.next(), but also waits while a blocking read is catching up. A blocking read runs all
+ * procedures of its thread. If encoding or a rebase took every second time slice, the read would take twice
+ * as long, and leave twice as many new changes to the next read.
+ *
+ * Benchmark: `tangolog bench large-maps`, row "overwrites, reader pause".
+ */
+export function* nextBackgroundSlice(
+  timeSlice: TimeSlice,
+  { client, playback }: Pick<ThreadContext, 'client' | 'playback'>,
+): Procedure<void> {
+  yield* timeSlice.next();
+  const endMs = client.context.now() + READ_PRIORITY_MS;
+  while (client.isBlocked && playback.isOccupied && client.context.now() < endMs) yield* pause(0);
 }

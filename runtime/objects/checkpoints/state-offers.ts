@@ -8,6 +8,8 @@
  * The checkpointing thread requests the objects for which it has no view. Only the thread that changed such
  * an object last offers its state, so the state is appended only once. This is only an optimization: the
  * checkpointer does not wait long for an answer, and parts that no record lists have no effect.
+ *
+ * Benchmark: `tangolog bench checkpoints`, row "set, two threads on separate maps".
  */
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { AdvisoryLock, NO_STATES, STATES_COMING } from '../../../shared-memory/view-table.ts';

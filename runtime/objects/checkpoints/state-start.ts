@@ -11,7 +11,10 @@ import {
 } from '../records/log.ts';
 import { replacedBy } from './replaced-range.ts';
 
-/** The search for the newest checkpoint starts at the tail, and extends by this factor in each round. */
+/**
+ * The search for the newest checkpoint starts at the tail, and extends by this factor in each round. This
+ * upholds the promise that a restart does not read the history (protocol.md#when-to-checkpoint).
+ */
 const SEARCH_FACTOR = 2;
 
 /** Verifies a store that is being opened. Throws ERR_UNSUPPORTED, or ERR_CORRUPT with the file and offset. */

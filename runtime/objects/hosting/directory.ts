@@ -26,7 +26,7 @@ import {
 } from '../base/state-growth.ts';
 import { type Durability, type Position, Queue } from '../records/log.ts';
 import { SPECULATIVE_POSITION } from '../records/log-reference.ts';
-import { nextGeneration, type ObjectId } from '../records/record.ts';
+import { nextIdInStream, type ObjectId } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
 
 /** The approximate size of a new object's state. */
@@ -286,7 +286,7 @@ export class Directory extends ReplicatedObject<Operation> {
     this.dropped.set(id, { name, type, at: position });
     this.#dropOrder.add(id);
     this.drops++;
-    const next = nextGeneration(id);
+    const next = nextIdInStream(id);
     if (next !== undefined) this.#free.add(next);
     // A speculative drop will be rolled back, so do not report it.
     if (position !== SPECULATIVE_POSITION) this.#listener?.dropped(id, name);

@@ -4,6 +4,8 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { UnknownFormatError } from '../../../common/unknown-format.ts';
 import type { Position } from './log.ts';
 
+const READ_FIRST = 'read the object before you repeat the change';
+
 /** Returns true if the log had no space for an entry, a change or a checkpoint. */
 export function isLogFull(error: unknown): error is TangoError {
   return error instanceof TangoError && error.code === 'ERR_LOG_FULL';
@@ -45,21 +47,22 @@ export function isCorrupt(error: unknown): boolean {
 /** The error for a failed append that is known to have left no change in the log. */
 export function notAppendedError(cause: unknown): TangoError {
   if (isStoreError(cause) && cause.position === undefined) return cause;
-  const text = 'the log did not respond in time, and the change was not appended';
+  const text = 'the log did not respond in time, and the change was not appended; try it again';
   return new TangoError('ERR_TIMEOUT', text, { cause });
 }
 
 /** The error for a change that was appended, but whose result could not be determined in time. */
 export function outcomeUnknownError(position: Position, cause: unknown): TangoError {
   const text = `the change is in the log, but its outcome is not known: position=${position}`;
-  if (!isStoreError(cause)) return new TangoError('ERR_TIMEOUT', text, { position, cause });
+  if (!isStoreError(cause))
+    return new TangoError('ERR_TIMEOUT', `${text}; ${READ_FIRST}`, { position, cause });
   return new TangoError(cause.code, `${text}; ${cause.message}`, { position, cause });
 }
 
 /** The error for a change that was appended, but trimmed before this thread played it. */
 export function outcomeTrimmedError(position: Position): TangoError {
   const text = `the change is in the log, but its outcome has been trimmed: position=${position}`;
-  return new TangoError('ERR_TRIMMED', text, { position });
+  return new TangoError('ERR_TRIMMED', `${text}; ${READ_FIRST}`, { position });
 }
 
 /** Returns true for a failed disk or a damaged store. Unlike a timeout, it does not go away on a retry. */

@@ -110,6 +110,7 @@ export class EntryLoader {
   /**
    * Decodes the entry that `#tails` has found, directly from shared memory. The payload is copied only if a
    * record must keep its bytes, as it must for any operation that is not flat (values/flat-value.ts).
+   * Benchmark: `tangolog bench object-playback`, row "played, one change an entry".
    */
   #read({ unit, bytes, fields }: TailReplica, position: Position, streams: StreamSet): LoadedBatch {
     const { reader } = unit;

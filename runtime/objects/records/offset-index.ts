@@ -7,6 +7,8 @@
  *             ▲                          ▲                ▲
  *   updates                              update · update · update · update
  *                                        ▲                 ▲
+ *
+ * Benchmark: `tangolog bench growth`, row "get from a 'log' map of N keys set at once".
  */
 import { countOf } from '../values/count-of.ts';
 import type { EntryLoader } from './entry-loader.ts';

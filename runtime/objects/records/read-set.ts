@@ -12,9 +12,6 @@ import {
   type Update,
 } from './record.ts';
 
-/** Up to this many reads, a linear search is faster than a lookup. */
-export const LINEAR_SEARCH_MAX = 8;
-
 export class ReadSet {
   readonly #reads: readonly Read[];
   #byObject: ReadKeys | undefined;
@@ -26,12 +23,8 @@ export class ReadSet {
 
   /** Whether any object that was read belongs to `stream`. */
   has(stream: StreamId): boolean {
-    if (this.#reads.length > LINEAR_SEARCH_MAX) {
-      this.#streams ??= new Set(this.#reads.map(({ object }) => streamOf(object)));
-      return this.#streams.has(stream);
-    }
-    for (const { object } of this.#reads) if (streamOf(object) === stream) return true;
-    return false;
+    this.#streams ??= new Set(this.#reads.map(({ object }) => streamOf(object)));
+    return this.#streams.has(stream);
   }
 
   /**
@@ -48,23 +41,14 @@ export class ReadSet {
 
   #isChangedBy(update: Update): boolean {
     if (isRelocation(update)) return false;
-    if (this.#reads.length > LINEAR_SEARCH_MAX) return this.#isChangedByIndexed(update);
-    for (const { object, key } of this.#reads) {
-      if (object !== update.object) continue;
-      if (key === undefined || update.keys.length === 0 || update.keys.includes(key)) return true;
-    }
-    return false;
-  }
-
-  /** Like #isChangedBy(), but uses an index of the reads instead of a linear search. */
-  #isChangedByIndexed({ object, keys }: Update): boolean {
+    const { object, keys } = update;
     const read = (this.#byObject ??= new ReadKeys(this.#reads)).get(object);
     if (read === undefined) return false;
     return read.has(undefined) || keys.length === 0 || keys.some((key) => read.has(key));
   }
 }
 
-/** The keys that were read, indexed by object. Used for large read sets. */
+/** The keys that were read, indexed by object. */
 export class ReadKeys extends Map<ObjectId, Set<ObjectKey | undefined>> {
   constructor(reads: readonly Read[]) {
     super();

@@ -2,6 +2,8 @@
  * Encodes records in the format described in record.ts. An update is encoded once, when it is created, and
  * later copied into its entry. The code avoids small helper functions: before the JIT has optimized it, a
  * call costs as much as writing a key.
+ *
+ * Benchmark for the copy loop and the cached subarrays: `tangolog bench plain-loops`, row "setSync".
  */
 import { TWO_TO_32 } from '../../../shared-memory/words.ts';
 import { encodeFlat, FLAT_BYTES_MAX } from '../values/flat-value.ts';
@@ -13,10 +15,10 @@ import {
   BATCH_HEADER_BYTES,
   type BatchRecord,
   type Commit,
-  GENERATION,
-  HAS_GENERATION,
+  IS_REUSED,
   type ObjectId,
   RECORD_VERSION,
+  REUSE_STEP,
   RecordKind,
   recordBytes,
   type Update,
@@ -70,14 +72,10 @@ class Output {
 
   /** Writes an object id at `at` and returns the end offset. */
   object(object: ObjectId, at: number): number {
-    const isFirstGeneration = object < GENERATION;
-    this.fields.setUint32(
-      at,
-      isFirstGeneration ? object : (object % GENERATION) + HAS_GENERATION,
-      true,
-    );
-    if (isFirstGeneration) return at + 4;
-    this.fields.setUint32(at + 4, object / GENERATION, true);
+    const isFirstUse = object < REUSE_STEP;
+    this.fields.setUint32(at, isFirstUse ? object : (object % REUSE_STEP) + IS_REUSED, true);
+    if (isFirstUse) return at + 4;
+    this.fields.setUint32(at + 4, object / REUSE_STEP, true);
     return at + 8;
   }
 

@@ -25,22 +25,22 @@ import type { ObjectKey } from '../values/object-key.ts';
 import type { Position, StreamId } from './log.ts';
 import { keyBytes, RecordReader } from './record-bytes.ts';
 
-/** An object's stream id, plus GENERATION times the number of earlier objects that used the stream. */
+/** An object's stream id, plus REUSE_STEP times the number of earlier objects that used the stream. */
 export type ObjectId = number;
 
-/** The difference between the ids of successive objects in one stream. Unrelated to session generations. */
-export const GENERATION = 2 ** 31;
-const GENERATIONS_MAX = 2 ** 21;
-/** A flag in the first word of an encoded object id, set if a word with the generation follows. */
-export const HAS_GENERATION = 0x8000_0000;
+/** The difference between the ids of successive objects in one stream. */
+export const REUSE_STEP = 2 ** 31;
+const REUSES_MAX = 2 ** 21;
+/** A flag in the first word of an encoded object id, set if a word with the number of reuses follows. */
+export const IS_REUSED = 0x8000_0000;
 
 export function streamOf(object: ObjectId): StreamId {
-  return object < GENERATION ? object : object % GENERATION;
+  return object < REUSE_STEP ? object : object % REUSE_STEP;
 }
 
-/** Returns the id for the next object in the same stream, or undefined if the generations are used up. */
-export function nextGeneration(object: ObjectId): ObjectId | undefined {
-  return object < GENERATION * GENERATIONS_MAX ? object + GENERATION : undefined;
+/** Returns the id for the next object in the same stream, or undefined after REUSES_MAX reuses. */
+export function nextIdInStream(object: ObjectId): ObjectId | undefined {
+  return object < REUSE_STEP * REUSES_MAX ? object + REUSE_STEP : undefined;
 }
 
 export const RecordKind = {
@@ -113,7 +113,7 @@ export function streamsOf(record: ObjectRecord): StreamId[] {
     return [...new Set(record.updates.map(({ object }) => streamOf(object)))];
   }
   const { object } = record.kind === RecordKind.UPDATE ? record : record.updates[0];
-  return [object < GENERATION ? object : streamOf(object)];
+  return [object < REUSE_STEP ? object : streamOf(object)];
 }
 
 /** Returns true if the update drops its object. A drop is the only update with an empty operation. */
@@ -213,7 +213,7 @@ export function recordBytes(record: BatchRecord): number {
 
 function commitBytes({ reads, updates }: Commit): number {
   let bytes = 1 + 8 + 4 + 4;
-  for (const { object, key } of reads) bytes += (object < GENERATION ? 4 : 8) + keyBytes(key);
+  for (const { object, key } of reads) bytes += (object < REUSE_STEP ? 4 : 8) + keyBytes(key);
   for (const { head, end } of updates) bytes += end - head;
   return bytes;
 }
@@ -302,5 +302,5 @@ export function readObject(from: RecordReader): ObjectId {
   from.at = at + 4;
   if (from.at > from.end) throw from.corrupt('length');
   const word = from.fields.getUint32(at, true);
-  return word < HAS_GENERATION ? word : from.word() * GENERATION + word - HAS_GENERATION;
+  return word < IS_REUSED ? word : from.word() * REUSE_STEP + word - IS_REUSED;
 }

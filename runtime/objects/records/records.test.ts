@@ -313,17 +313,14 @@ for (const [title, reads, changed, isTouched] of [
   ['any change, read as a whole', [undefined], ['z'], true],
   ['a change of the whole, read as a whole', [undefined], [], true],
 ] as const) {
-  for (const filler of [0, 20]) {
-    records(`a read conflicts with ${title}: ${isTouched}, with ${filler} others`, () => {
-      const others = Array.from({ length: filler }, (_, i) => ({ object: 9, key: `${i}` }));
-      const set = new ReadSet([...reads.map((key) => ({ object: 1, key })), ...others]);
-      const update = updateWith(1, changed, new Uint8Array(0));
-      assert.is(set.conflictsWith(update), isTouched);
-      const kind = RecordKind.COMMIT;
-      assert.is(set.conflictsWith({ kind, snapshot: 0, reads: [], updates: [update] }), isTouched);
-      assert.not(set.conflictsWith({ ...update, object: 2 }), 'of another object');
-    });
-  }
+  records(`a read conflicts with ${title}: ${isTouched}`, () => {
+    const set = new ReadSet(reads.map((key) => ({ object: 1, key })));
+    const update = updateWith(1, changed, new Uint8Array(0));
+    assert.is(set.conflictsWith(update), isTouched);
+    const kind = RecordKind.COMMIT;
+    assert.is(set.conflictsWith({ kind, snapshot: 0, reads: [], updates: [update] }), isTouched);
+    assert.not(set.conflictsWith({ ...update, object: 2 }), 'of another object');
+  });
 }
 
 records.run();

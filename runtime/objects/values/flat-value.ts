@@ -3,6 +3,8 @@
  * strings, booleans and null. Most operations have this form. Encoding and decoding are each one long
  * function, because calls dominate the cost before the JIT has optimized the code. See value-format.ts for
  * the format.
+ *
+ * Benchmark: `tangolog bench plain-loops`, row "setSync".
  */
 import { decodeLatin1 } from './string-cache.ts';
 import {

@@ -12,12 +12,6 @@ const TEXT = 's';
 const NUMBER = 'n';
 const VALUE = 'v';
 
-/** The last string key and number key, with their encodings. A key is usually read and then changed. */
-let lastText = '';
-let lastKey = TEXT;
-let lastNumber = 0;
-let lastNumberKey = `${NUMBER}0`;
-
 /**
  * Encodes a key. As in a Map, strings and numbers are distinct, -0 equals 0, and NaN equals itself. Other
  * values are equal if they have the same content in the same order. Throws ERR_INVALID_ARGUMENT if the key
@@ -25,16 +19,10 @@ let lastNumberKey = `${NUMBER}0`;
  */
 export function encodeKey(key: unknown): ObjectKey {
   if (typeof key === 'string') {
-    if (key === lastText) return lastKey;
     checkLength(key);
-    lastText = key;
-    return (lastKey = TEXT + key);
+    return TEXT + key;
   }
-  if (typeof key === 'number') {
-    if (key === lastNumber) return lastNumberKey;
-    lastNumber = key;
-    return (lastNumberKey = NUMBER + (key === 0 ? 0 : key));
-  }
+  if (typeof key === 'number') return NUMBER + (key === 0 ? 0 : key);
   const bytes = encodeValue(key, 'the key', Role.KEY);
   checkLength(bytes);
   return VALUE + Buffer.from(bytes).toString('latin1');
@@ -51,5 +39,5 @@ export function decodeKey(key: ObjectKey): unknown {
 function checkLength({ length }: { readonly length: number }): void {
   if (length <= KEY_BYTES_MAX) return;
   const text = `a key may have at most ${KEY_BYTES_MAX} characters or encoded bytes: length=${length}`;
-  throw new TangoError('ERR_INVALID_ARGUMENT', text);
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; use a shorter key`);
 }

@@ -1,4 +1,8 @@
-/** A cache of recently decoded short strings. Most are keys or property names, which recur. */
+/**
+ * A cache of recently decoded short strings. Most are keys or property names, which recur.
+ *
+ * Benchmark: `tangolog bench checkpoints`, row "played, object values".
+ */
 
 /** Longer strings bypass the cache. */
 const LENGTH_MAX = 24;

@@ -2,6 +2,8 @@
  * Decodes the strings of neighbouring values with one call of Buffer.toString(), which costs about five
  * times as much as slicing a string. In V8, a slice of 13 or more characters keeps the whole string in
  * memory, so a window is small, and only sequential reads use one.
+ *
+ * Benchmark: `tangolog bench large-maps`, row "iteration".
  */
 
 /** Windows start at multiples of this size, so that they serve both directions of iteration. */

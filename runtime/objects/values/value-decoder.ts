@@ -1,7 +1,6 @@
 /** Decodes the format described in value-format.ts. Results share no memory with the input. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { unknownFormat } from '../../../common/unknown-format.ts';
-import { Stack } from './stack.ts';
 import { decodeLatin1 } from './string-cache.ts';
 import type { TextWindow } from './text-window.ts';
 import * as format from './value-format.ts';
@@ -41,8 +40,8 @@ export class ValueDecoder {
   /** The number of objects of any class that the current call has decoded. */
   #objectCount = 0;
   /** The decoded objects in order of appearance. Filled only if the value contains references. */
-  readonly #objects = new Stack<object>();
-  readonly #shapes = new Stack<Shape>();
+  #objects: object[] = [];
+  #shapes: Shape[] = [];
 
   /**
    * Decodes bytes [start, end). If `propertyCount` is given, the value must be an object, and only that many
@@ -65,8 +64,8 @@ export class ValueDecoder {
       throw error instanceof TangoError ? error : this.#corrupt(error);
     } finally {
       this.#bytes = NO_BYTES;
-      this.#objects.truncate(0);
-      this.#shapes.truncate(0);
+      if (this.#hasReferences) this.#objects = [];
+      if (this.#shapes.length > 0) this.#shapes = [];
     }
   }
 
@@ -96,13 +95,14 @@ export class ValueDecoder {
     } finally {
       this.#bytes = NO_BYTES;
       this.#window = undefined;
-      this.#shapes.truncate(0);
+      while (this.#shapes.length > 0) this.#shapes.pop();
     }
   }
 
   /**
    * Like #object() for a plain shape, with the loop unrolled. Most values of a table have the same shape, so
    * each assignment sees one property name, and V8 compiles it to a direct store.
+   * Benchmark: `tangolog bench large-maps`, row "iteration".
    */
   #shapedObject(names: readonly string[]): object {
     const object: Record<string, unknown> = this.#register({});
@@ -212,9 +212,9 @@ export class ValueDecoder {
     return object;
   }
 
-  #resolve<T>({ items, length }: Stack<T>, number: number): T {
-    if (number >= length) throw this.#corrupt();
-    return items[number] as T;
+  #resolve<T>(items: readonly T[], number: number): T {
+    if (number >= items.length) throw this.#corrupt();
+    return items[number];
   }
 
   #byte(): number {

@@ -1,6 +1,5 @@
 /** Encodes values in the format described in value-format.ts. */
 import { TangoError } from '../../../common/tango-error.ts';
-import { Stack } from './stack.ts';
 import { classNameOf, classOf } from './value-class.ts';
 import * as format from './value-format.ts';
 import { CHANGE, EncodeFailure, failureAt, KEY, type Limits, STATE } from './value-limits.ts';
@@ -11,8 +10,6 @@ const CHUNK_BYTES = 8192;
 const HEAD_BYTES = 16;
 /** The most missing elements in a sparse array. More suggest a mistake, such as an id used as an index. */
 const HOLES_MAX = 1 << 20;
-/** Up to this many objects, a linear search is faster than a Map. */
-const LINEAR_SEARCH_MAX = 16;
 
 /**
  * The purpose of an encoding. It determines the size limit and how repeated objects are written. In this
@@ -60,12 +57,12 @@ export class ValueEncoder {
   #hasReferences = false;
   /** The number of objects encountered so far. */
   #objectCount = 0;
-  /** The objects that can be referenced, and their numbers. When there are many, the Map replaces both. */
-  readonly #objects = new Stack<object>();
-  readonly #objectNumbers = new Stack<number>();
-  #numberByObject: Map<object, number> | undefined;
+  /** The objects that can be referenced, and their numbers. */
+  readonly #numbers = new Map<unknown, number>();
+  /** The value that is being encoded. If it is an object, its number is 0. */
+  #root: unknown;
   /** The distinct lists of property names, in order of appearance. */
-  readonly #shapes = new Stack<readonly string[]>();
+  #shapes: (readonly string[])[] = [];
 
   /** See encodeValue(). Error paths omit the index into the outermost of the `frames` wrapping arrays. */
   encode(value: unknown, what: string, role: Role, frames: number): format.EncodedBytes {
@@ -75,6 +72,7 @@ export class ValueEncoder {
     this.#limits = LIMITS[role];
     this.#depth = -frames;
     this.#hasReferences = false;
+    this.#root = value;
     try {
       this.#write(value);
       let start = this.#start + 1;
@@ -88,10 +86,11 @@ export class ValueEncoder {
       throw new TangoError(code, text, { cause });
     } finally {
       if (this.#bytes.length > CHUNK_BYTES) this.#newChunk();
+      this.#root = undefined;
       if (this.#objectCount > 0) {
         this.#objectCount = 0;
-        this.#forgetFrom(0);
-        this.#shapes.truncate(0);
+        this.#numbers.clear();
+        this.#shapes = [];
       }
     }
   }
@@ -226,51 +225,26 @@ export class ValueEncoder {
   }
 
   #object(value: object): void {
-    const number = this.#numberOf(value);
+    const number = this.#numbers.get(value);
     if (number !== undefined) {
       this.#hasReferences = true;
       this.#byte(format.REFERENCE);
       return this.#varint(number);
     }
-    this.#remember(value);
+    this.#numbers.set(value, this.#objectCount++);
     const { depth } = this.#limits;
     if (this.#depth >= depth) throw new EncodeFailure(`is nested deeper than ${depth}`);
     this.#depth++;
     this.#content(value);
     this.#depth--;
-    if (this.#role === Role.KEY) this.#forgetFrom(this.#objects.length - 1);
+    if (this.#role === Role.KEY) this.#numbers.delete(value);
   }
 
-  #numberOf(value: object): number | undefined {
-    if (this.#numberByObject !== undefined) return this.#numberByObject.get(value);
-    const { items, length } = this.#objects;
-    for (let i = 0; i < length; i++) if (items[i] === value) return this.#objectNumbers.items[i];
-    return undefined;
-  }
-
-  #remember(value: object): void {
-    const number = this.#objectCount++;
-    if (this.#numberByObject !== undefined) {
-      this.#numberByObject.set(value, number);
-      return;
-    }
-    this.#objects.push(value);
-    this.#objectNumbers.push(number);
-    if (this.#objects.length <= LINEAR_SEARCH_MAX || this.#role === Role.KEY) return;
-    this.#numberByObject = new Map();
-    for (let i = 0; i < this.#objects.length; i++) {
-      this.#numberByObject.set(
-        this.#objects.items[i] as object,
-        this.#objectNumbers.items[i] as number,
-      );
-    }
-  }
-
-  /** Forgets all objects except the first `retainedCount`, so that they are written in full if they recur. */
-  #forgetFrom(retainedCount: number): void {
-    this.#numberByObject = undefined;
-    this.#objects.truncate(retainedCount);
-    this.#objectNumbers.truncate(retainedCount);
+  /** Forgets all objects except the outermost, so that they are written in full if they recur. */
+  #forgetInner(): void {
+    if (this.#numbers.size === 1) return;
+    this.#numbers.clear();
+    this.#numbers.set(this.#root, 0);
   }
 
   #content(value: object): void {
@@ -315,10 +289,10 @@ export class ValueEncoder {
   }
 
   #names(names: string[]): void {
-    const { items, length } = this.#shapes;
+    const { length } = this.#shapes;
     this.#reserve(0);
     for (let i = 0; i < length; i++) {
-      if (!isSameShape(items[i] as readonly string[], names)) continue;
+      if (!isSameShape(this.#shapes[i], names)) continue;
       this.#bytes[this.#at++] = format.SHAPED;
       return this.#varint(i);
     }
@@ -347,7 +321,7 @@ export class ValueEncoder {
         else if (++holes <= HOLES_MAX) this.#byte(format.HOLE);
         else throw new EncodeFailure('is one of too many missing elements');
         // In a scoped array, the next element may refer to no earlier object except the outermost array.
-        if (isScoped) this.#forgetFrom(1);
+        if (isScoped) this.#forgetInner();
       }
     } catch (error) {
       throw failureAt(`[${i}]`, error);

@@ -16,7 +16,6 @@ const COMMITS = 'tango-objects/testing/transactions/commit-rules';
 const CHECKPOINTS = 'tango-objects/testing/checkpoints/checkpoint-rules';
 const BOUNDED = 'tango-objects/testing/checkpoints/bounded-log';
 const COMPACTION = 'tango-objects/testing/checkpoints/compaction-rules';
-const RECORDS = 'runtime/objects/records/records';
 const JUDGE = 'runtime/objects/playback/judge';
 const READ_SET = 'runtime/objects/records/read-set';
 const CHECKPOINTER = 'runtime/objects/checkpoints/checkpointer';
@@ -51,28 +50,17 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a whole-object read does not conflict with a change to a key',
     file: READ_SET,
-    edits: [
-      [
-        'if (key === undefined || update.keys',
-        'if ((key === undefined && update.keys.length === 0) || update.keys',
-      ],
-    ],
+    edits: [['read.has(undefined) || keys.length', 'keys.length']],
     seenBy: [COMMITS, 'the whole object was read'],
   },
   {
     what: 'a key read does not conflict with a whole-object change',
     file: READ_SET,
-    edits: [['|| update.keys.length === 0 ||', '||']],
+    edits: [['|| keys.length === 0 ||', '||']],
     seenBy: [COMMITS, 'the whole object is changed'],
   },
   {
-    what: 'a large read set ignores whole-object reads',
-    file: READ_SET,
-    edits: [['read.has(undefined) || keys.length', 'keys.length']],
-    seenBy: [RECORDS],
-  },
-  {
-    what: 'a large read set conflicts with any key',
+    what: 'a read of a key conflicts with any key',
     file: READ_SET,
     edits: [['keys.some((key) => read.has(key))', 'true']],
     seenBy: [COMMITS, 'one of many keys'],
@@ -212,7 +200,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a checkpoint omits its list of aborted commits',
-    file: 'runtime/objects/checkpoints/aborted-range',
+    file: RUN,
     edits: [['aborted.push([position, index]);', '']],
     seenBy: [CHECKPOINTS, 'a checkpoint lists the aborted commits among the retained entries'],
   },
@@ -290,7 +278,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a trim ignores the parts of retained large records',
-    file: 'runtime/objects/checkpoints/aborted-range',
+    file: RUN,
     edits: [['limit = Math.min(limit, lowestOf(record));', '']],
     seenBy: [CHECKPOINTS, 'among the retained entries'],
   },

@@ -139,7 +139,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: "an object that reuses another object's stream also reuses its id",
     file: 'runtime/objects/records/record',
-    edits: [['? object + GENERATION :', '? object :']],
+    edits: [['? object + REUSE_STEP :', '? object :']],
     seenBy: [DROP, 'history and feeds'],
   },
   {
@@ -330,7 +330,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'values are never relocated',
     file: RUN,
-    edits: [['attempt === 0 && mayRelocate', 'false']],
+    edits: [['#tryCollect(attempt === 0)', '#tryCollect(false)']],
     seenBy: [REFERENCES, 'values set in one tick and in one transaction are each read from'],
   },
   {

@@ -2,7 +2,7 @@
 
 import * as assert from 'uvu/assert';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
-import { nextGeneration } from '../../../runtime/objects/records/record.ts';
+import { nextIdInStream } from '../../../runtime/objects/records/record.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
@@ -149,7 +149,7 @@ drop('a commit that read a dropped object aborts', async () => {
   // The new object reuses the stream, so its id has the next generation.
   const next = await tango.map<string, number>('m');
   await next.set('k', 1);
-  client.write(stale(nextGeneration(FIRST_OBJECT_ID) as number));
+  client.write(stale(nextIdInStream(FIRST_OBJECT_ID) as number));
   assert.is(sum.value, 0, 'the next one in its stream is another object, and was changed as well');
   client.write(updateOf(FIRST_OBJECT_ID, 'no operation of a map'));
   assert.is(next.get('k'), 1, 'late changes belong to no object');

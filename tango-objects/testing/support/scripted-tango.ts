@@ -13,10 +13,10 @@ import type { Position, StreamId } from '../../../runtime/log/log-entry.ts';
 import {
   CHECKPOINTS_ID,
   type CheckpointIndex,
-  encodeIndexPieces,
+  encodeIndex,
   type Section,
 } from '../../../runtime/objects/base/checkpoint-index.ts';
-import { concatPieces, encodeState } from '../../../runtime/objects/base/object-state.ts';
+import { encodeState } from '../../../runtime/objects/base/object-state.ts';
 import {
   type BatchRecord,
   type Commit,
@@ -105,7 +105,7 @@ export class ScriptedTango extends Tango {
     });
     const record = {
       kind: RecordKind.CHECKPOINT,
-      index: concatPieces(encodeIndexPieces({ ...index, sections })),
+      index: encodeIndex({ ...index, sections }),
     };
     return this.#append([record], [CHECKPOINTS_ID]);
   }

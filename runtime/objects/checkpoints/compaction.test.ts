@@ -2,9 +2,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LogClient } from '../records/log.ts';
-import { OtherWriters } from './other-writers.ts';
+import { OtherWriters } from './compaction.ts';
 
-const test = suite('other-writers');
+const test = suite('compaction');
 
 /** Returns a detector that has seen other threads change a large view, and the counts that it polls. */
 function activeWriters() {
