@@ -6,12 +6,12 @@ import fc from 'fast-check';
 import { checkLinearizability } from '../checkers/linearizability.ts';
 import type { Operation } from '../checkers/operation.ts';
 import { valueKey } from '../checkers/value-key.ts';
+import type { ClientRecord } from '../stress/object-client.ts';
 import { StressClient, type StressClientOptions } from '../stress/object-client.ts';
-import type { ClientRecord } from '../stress/object-history.ts';
 import { CONTRACTS } from './contracts.ts';
 import { type Call, Caller, linearizabilityModel } from './object-contract.ts';
 
-/** The call that a thread is about to make, as recorded in the journal. */
+/** The call that a thread is about to make, as the client notes it. */
 export interface PlannedContractCall {
   /** The name of the contract. */
   readonly contract: string;

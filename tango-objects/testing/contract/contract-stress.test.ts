@@ -9,7 +9,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { killStress } from '../stress/kill-stress.ts';
-import type { ClientRecord } from '../stress/object-history.ts';
+import type { ClientRecord } from '../stress/object-client.ts';
 import { findCallViolations, type PlannedContractCall } from './contract-client.ts';
 import { CONTRACTS } from './contracts.ts';
 import { LOCATIONS, LogLocations } from './places.ts';
@@ -37,7 +37,8 @@ for (const place of LOCATIONS) {
         seed: SEED,
         reproCommand: REPRO_COMMAND,
         clients: 4,
-        lanes: 1,
+        // In memory, the async and blocking calls of one thread also overlap.
+        lanes: place === 'in memory' ? 2 : 1,
         killEveryMs: 60,
         log,
       };

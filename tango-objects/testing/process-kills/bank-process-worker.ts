@@ -2,8 +2,8 @@
  * A process that opens an on-disk log, reports what it finds, and runs a workload in several threads until
  * it is killed or asked to close the log. Its worker threads run this same file.
  */
+
 import { once } from 'node:events';
-import { writeSync } from 'node:fs';
 import {
   isMainThread,
   type MessagePort,
@@ -17,7 +17,9 @@ import { Random } from '../../../actors/simulation/random.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { TangoHandle } from '../../../runtime/tango-handle.ts';
+import { sleep } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
+import { noteWriter } from '../stress/notes.ts';
 import { DiskBank } from './disk-bank.ts';
 import { type Placed, type RecoveredState, type Report, STREAM, textOf } from './report.ts';
 
@@ -32,41 +34,29 @@ export interface ProcessConfig {
   readonly trims: boolean;
   /** The interval between kills of the journal thread, in milliseconds. 0 disables the kills. */
   readonly journalMs: number;
+  /** The folder for the reports. */
+  readonly folder: string;
 }
 
 interface ThreadConfig extends ProcessConfig {
   readonly thread: number;
 }
 
-/** The file descriptor from which the parent reads the reports in order. */
-const REPORTS = 4;
-
-/** Writes a report from any thread. A short line is written atomically. */
-function sendReport(report: Report): void {
-  writeSync(REPORTS, `${JSON.stringify(report)}\n`);
-}
-
-async function runProcess(config: ProcessConfig): Promise<void> {
-  let isOver = false;
-  process.once('message', () => {
-    isOver = true;
-  });
-  process.once('disconnect', () => process.exit());
+export async function runProcess(config: ProcessConfig, isOver: () => boolean): Promise<void> {
+  const sendReport = noteWriter<Report>(config.folder);
   const workers = config.links.slice(1).map((_, i) => {
     return new Worker(new URL(import.meta.url), { workerData: { ...config, thread: i + 1 } });
   });
   const exits = workers.map((worker) => once(worker, 'exit'));
   sendReport({ kind: 'opens' });
-  const startedMs = performance.now();
   const tango = await open({ ...config.options, link: config.links[0] });
-  const openMs = performance.now() - startedMs;
   const bank = await DiskBank.of(tango, sendReport);
-  sendReport({ kind: 'found', found: await find(tango, bank, openMs) });
+  sendReport({ kind: 'found', found: await find(tango, bank) });
   await bank.createAccounts();
   for (const worker of workers) worker.postMessage(tango.handle);
-  const working = work(bank, { ...config, thread: 0 }, () => isOver);
-  const killing = killJournals(tango, config.journalMs, () => isOver);
-  while (config.trims && !isOver) {
+  const working = work(bank, { ...config, thread: 0 }, isOver);
+  const killing = killJournals(tango, config.journalMs, isOver);
+  while (config.trims && !isOver()) {
     if (await trimmed(tango)) sendReport({ kind: 'trimmed' });
   }
   await Promise.all([working, killing]);
@@ -74,7 +64,6 @@ async function runProcess(config: ProcessConfig): Promise<void> {
   await Promise.all(exits);
   await tango.close();
   sendReport({ kind: 'closed' });
-  process.disconnect();
 }
 
 /**
@@ -94,7 +83,7 @@ async function trimmed(tango: Tango): Promise<boolean> {
 /** Kills the journal repeatedly. A thread that is waiting for the disk continues with the new journal. */
 async function killJournals(tango: Tango, ms: number, isOver: () => boolean): Promise<void> {
   while (ms > 0 && !isOver()) {
-    await new Promise((resolve) => setTimeout(resolve, ms));
+    await sleep(ms);
     await tango.kill('journal');
     // Let the new journal serve a flush before the next kill, so that the workload makes progress.
     await tango.flush();
@@ -119,18 +108,18 @@ async function readStream(
   return sequencer.trimMark() === trimMark ? { trimMark, tail, entries } : readStream(tango);
 }
 
-async function find(tango: Tango, bank: DiskBank, openMs: number): Promise<RecoveredState> {
+async function find(tango: Tango, bank: DiskBank): Promise<RecoveredState> {
   const stream = await readStream(tango);
   const { balances, tellers, counter } = bank;
   // The threads that held the lock or waited for it are dead, so it must be free.
   const hold = await bank.lock.acquire();
-  const readMs = tango.stats().disk?.recovered?.ms ?? 0;
   await hold.release();
   return {
     balances: [...balances].sort(([a], [b]) => a - b).map(([, balance]) => balance),
     tellers: [...tellers].map(([name, number]) => [name, number, tellers.versionOf(name) ?? -1]),
     counter: counter.value,
-    ...{ ...stream, token: hold.token, openMs, readMs },
+    token: hold.token,
+    ...stream,
   };
 }
 
@@ -141,7 +130,7 @@ async function runThread(config: ThreadConfig, port: MessagePort): Promise<void>
     isOver = true;
   });
   const tango = await attach(handle, { link: config.links[config.thread] });
-  await work(await DiskBank.of(tango, sendReport), config, () => isOver);
+  await work(await DiskBank.of(tango, noteWriter(config.folder)), config, () => isOver);
   await tango.close();
   port.close();
 }
@@ -152,20 +141,12 @@ async function work(bank: DiskBank, config: ThreadConfig, isOver: () => boolean)
   // The owner's thread must not block while a journal is about to start.
   const blocks = thread > 0 || config.journalMs === 0;
   const works = tellers.map((teller) => {
-    return bank
-      .work(teller, new Random(seed).fork(teller), { blocks, isOver })
-      .catch(ignoreJournalRestart);
+    return bank.work(teller, new Random(seed).fork(teller), { blocks, isOver }).catch((error) => {
+      // The owner's reads can get the error described at `trimmed()`. That teller stops as if it was killed.
+      if (blocks || error.code !== 'ERR_ACTOR_EXITED') throw error;
+    });
   });
   await Promise.all(works);
 }
 
-if (isMainThread) void runProcess(JSON.parse(process.argv[2]) as ProcessConfig);
-else void runThread(workerData as ThreadConfig, parentPort as MessagePort);
-
-/**
- * Ignores the error described at `trimmed()`, which a read by the owner can get while waiting for its
- * earlier changes. That teller stops as if it had been killed.
- */
-function ignoreJournalRestart(error: Error): void {
-  if (!error.message.startsWith('the journal starts again')) throw error;
-}
+if (!isMainThread) void runThread(workerData as ThreadConfig, parentPort as MessagePort);

@@ -27,7 +27,7 @@ const LEAST: RecoveredState = {
   balances: [95, 105, 100, 100, 100, 100, 100, 100],
   tellers: [['a', 1, 3]],
   entries: [[4, 'x']],
-  ...{ counter: 1, trimMark: 0, tail: 9, token: 9, openMs: 0, readMs: 0 },
+  ...{ counter: 1, trimMark: 0, tail: 9, token: 9 },
 };
 const MOST: RecoveredState = {
   ...LEAST,

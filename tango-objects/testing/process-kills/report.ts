@@ -1,4 +1,4 @@
-/** The reports, one per line, that a process sends about an on-disk log before it is killed. */
+/** The reports that a process sends about an on-disk log before it is killed. */
 import { checkedIdentityOf } from '../../../runtime/simulation/payloads.ts';
 
 export interface Transfer {
@@ -27,10 +27,6 @@ export interface RecoveredState {
   readonly entries: readonly Placed[];
   /** The token from acquiring the lock, which must be free because its earlier holders are dead. */
   readonly token: number;
-  /** The duration of `open()` in milliseconds. */
-  readonly openMs: number;
-  /** The part of `openMs` spent reading the store. */
-  readonly readMs: number;
 }
 
 export type Report =

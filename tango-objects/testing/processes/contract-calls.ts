@@ -6,7 +6,7 @@ import { sleep } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../tango.ts';
 import { CONTRACTS } from '../contract/contracts.ts';
 import { Caller } from '../contract/object-contract.ts';
-import type { ClientRecord } from '../stress/object-history.ts';
+import type { ClientRecord } from '../stress/object-client.ts';
 
 export interface CallPlan {
   readonly options: OpenOptions;

@@ -20,16 +20,16 @@ export const WAIT_MS_MAX = 30_000;
 const COMMAND = new URL(`../../../bench/tangolog${extname(import.meta.url)}`, import.meta.url);
 
 export class SharedDirectory {
-  readonly #logs = new OpenedLogs();
+  readonly logs = new OpenedLogs();
 
   /** Returns a suite in which each test gets a new directory. */
   suite(name: string): Test {
-    return this.#logs.suite(name);
+    return this.logs.suite(name);
   }
 
   /** Holds the store's directory, and any other files of the test. */
   get folder(): string {
-    return this.#logs.directory;
+    return this.logs.directory;
   }
 
   get directory(): string {
@@ -46,7 +46,7 @@ export class SharedDirectory {
 
   /** Opens the store in the test's own process. */
   async open(more?: OpenOptions): Promise<Tango> {
-    return this.#logs.add(await open(this.options(more)));
+    return this.logs.add(await open(this.options(more)));
   }
 
   /** Opens the store in a new process. */
@@ -61,7 +61,7 @@ export class SharedDirectory {
 
   /** Kills `peer` after the test. */
   add(peer: Peer): Peer {
-    return this.#logs.addPeer(peer);
+    return this.logs.addPeer(peer);
   }
 
   /** Stops a process at a moment when it does not hold the write lock. */

@@ -1,22 +1,23 @@
 /**
  * The kill stress harness. Client threads use a log or its objects while threads are killed and replaced,
  * or stalled. The victims are clients and the hosts of the sequencer, the storage units and the monitor.
- * Each client's operations survive in its journal for the checkers.
+ * Each client's operations survive in its notes for the checkers.
  *
  *     await killStress({ ...options, seed: 7 }, async (stress) => {
  *       const { records, digests } = await stress.round('lists', { operations: 5000 });
  *     });
  */
+
 import { Random } from '../../../actors/simulation/random.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
+import { HangWatch } from '../../../shared-memory/testing/load-aware-deadline.ts';
 import { sleep, within } from '../../../shared-memory/testing/within.ts';
-import { attach, open, type Tango } from '../../tango.ts';
-import { ClientSlot } from './client-slot.ts';
-import { allocateJournal, JournalWriter } from './journal.ts';
-import { LOAD_MS_MAX, LOAD_MS_MIN, planKill, VICTIM_KINDS, type VictimKind } from './kill-plan.ts';
-import { CLIENTS, type ClientKind } from './object-clients.ts';
-import type { ClientRecord } from './object-history.ts';
+import { open, type Tango } from '../../tango.ts';
+import { moduleUrl, Peer } from '../processes/peer.ts';
+import { Notes } from './notes.ts';
+import type { ClientRecord, OperationNote, StressClient } from './object-client.ts';
+import { type ClientConfig, type ClientKind, openClient } from './object-clients.ts';
 
 export interface KillStressOptions {
   readonly seed: number;
@@ -39,7 +40,9 @@ export interface BatchSize {
   readonly kills?: number;
 }
 
-export type FaultKind = VictimKind | 'stall';
+const VICTIM_KINDS = ['client', 'units', 'sequencer', 'housekeeper'] as const;
+type VictimKind = (typeof VICTIM_KINDS)[number];
+type FaultKind = VictimKind | 'stall';
 
 export interface BatchReport {
   /** The operations of all threads, including killed threads. */
@@ -51,10 +54,21 @@ export interface BatchReport {
 
 export interface RoundReport extends BatchReport {
   /** The final digest of each thread's views, and the digest of a new client that replayed the log. */
-  readonly digests: readonly string[];
+  readonly digests: readonly unknown[];
+}
+
+interface ClientThread {
+  readonly number: number;
+  readonly peer: Peer;
+  /** Resolves once the client has started working, or has failed to start. */
+  readonly working: Promise<void>;
 }
 
 const COLLECT_MS = 5;
+/** The probability that the victim is a client. Otherwise it is any of the other kinds. */
+const CLIENT_CHANCE = 0.5;
+/** The probability that a client may be killed while it starts. */
+const EARLY_CHANCE = 0.1;
 const STALL_CHANCE = 0.3;
 const STALL_MS_MAX = 60;
 
@@ -89,18 +103,24 @@ export async function killStress(
   }
 }
 
-export class KillStress {
+class KillStress {
   readonly tango: Tango;
   readonly #options: KillStressOptions;
   readonly #random: Random;
   #rounds = 0;
   #spawned = 0;
-  readonly #slots: ClientSlot[] = [];
+  readonly #clients: ClientThread[] = [];
+  readonly #notes = new Notes<OperationNote>();
+  /** The operations in flight, oldest first. */
+  readonly #open = new Map<string, ClientRecord>();
+  readonly #ended: ClientRecord[] = [];
+  readonly #hangs: HangWatch;
   #death: Error | undefined;
 
   constructor(tango: Tango, options: KillStressOptions) {
     this.tango = tango;
     this.#options = options;
+    this.#hangs = new HangWatch(options.hangMs ?? HANG_MS);
     this.#random = new Random(options.seed).fork('plan');
   }
 
@@ -108,8 +128,10 @@ export class KillStress {
   async round(kind: ClientKind, amount: BatchSize): Promise<RoundReport> {
     this.#rounds++;
     const report = await this.batch(kind, amount);
-    const digests = await Promise.all(this.#slots.map((slot) => slot.digest()));
-    digests.push(await this.#digestOfNewClient(kind));
+    const digests = await this.#callAll('digest');
+    const late = await openClient(this.#configOf(kind, 0));
+    await using _ = late.options.tango;
+    digests.push(await within(HANG_MS, 'the digest of new views', late.digest()));
     await this.terminateClients();
     return { ...report, digests };
   }
@@ -119,73 +141,92 @@ export class KillStress {
    * hangs.
    */
   async batch(kind: ClientKind, { operations, kills = 0 }: BatchSize): Promise<BatchReport> {
-    const { clients, hangMs = HANG_MS } = this.#options;
-    for (const slot of this.#slots) slot.resume();
-    while (this.#slots.length < clients) {
-      const slot = new ClientSlot(`client ${this.#slots.length}`, hangMs, (error) => {
-        this.#death ??= error;
-      });
-      this.#slots.push(slot);
-      this.#spawn(slot, kind);
-    }
-    await Promise.all(this.#slots.map((slot) => slot.working()));
-    const faults: Record<FaultKind, number> = {
-      client: 0,
-      units: 0,
-      sequencer: 0,
-      monitor: 0,
-      stall: 0,
-    };
+    await this.#callAll('start');
+    while (this.#clients.length < this.#options.clients) this.#clients.push(this.#spawn(kind));
+    await Promise.all(this.#clients.map(({ working }) => working));
+    const faults = { client: 0, units: 0, sequencer: 0, housekeeper: 0, stall: 0 };
     const killed = (): number => VICTIM_KINDS.reduce((sum, victim) => sum + faults[victim], 0);
     const start = monotonicMs();
     for (const victim of VICTIM_KINDS) faults[await this.#injectFault(kind, victim)]++;
-    while (this.#ended() < operations || killed() < kills) faults[await this.#injectFault(kind)]++;
+    while (this.#ended.length < operations || killed() < kills)
+      faults[await this.#injectFault(kind)]++;
     const ms = monotonicMs() - start;
-    await this.#stop();
-    return { records: this.#slots.flatMap(({ records }) => records.splice(0)), faults, ms };
+    await Promise.all(this.#clients.map(({ working }) => working));
+    const stopped = this.#callAll('stop').catch((error) => (this.#death ??= error));
+    let isStopped = false;
+    void stopped.then(() => (isStopped = true));
+    while (!isStopped) await this.#collectFor(0);
+    await this.#collectFor(0);
+    return { records: this.#ended.splice(0), faults, ms };
   }
 
-  /** Terminates all client threads. */
   async terminateClients(): Promise<void> {
-    await Promise.all(this.#slots.splice(0).map((slot) => slot.kill()));
+    await Promise.all(this.#clients.splice(0).map(({ peer }) => peer.kill()));
   }
 
-  #ended(): number {
-    return this.#slots.reduce((sum, { records }) => sum + records.length, 0);
-  }
-
-  #spawn(slot: ClientSlot, kind: ClientKind): void {
+  #configOf(kind: ClientKind, client: number): ClientConfig {
     const { seed, lanes } = this.#options;
-    const client = ++this.#spawned;
-    slot.spawn({
-      handle: this.tango.handle,
-      link: LINKS[client % LINKS.length],
-      kind,
-      seed: seed + client,
-      client,
-      round: this.#rounds,
-      lanes,
-    });
+    const { handle } = this.tango;
+    const [link, round, folder] = [LINKS[client % LINKS.length], this.#rounds, this.#notes.folder];
+    return { kind, handle, link, seed: seed + client, folder, client, round, lanes };
   }
 
-  /** Lets the workload run for a while, then kills or stalls a thread. */
+  #spawn(kind: ClientKind): ClientThread {
+    const [number, peer] = [++this.#spawned, Peer.inThread()];
+    const fail = (cause: NodeJS.ErrnoException): void => {
+      if (cause.code !== 'EXITED')
+        this.#death ??= new Error(`client ${number} has failed: ${cause}`, { cause });
+    };
+    peer.host.on('error', fail);
+    const started = peer.run(
+      async ({ load, saved }, url, config) => {
+        const client = await (await load<{ openClient: typeof openClient }>(url)).openClient(
+          config,
+        );
+        saved.client = client;
+        client.start();
+      },
+      moduleUrl('stress/object-clients'),
+      this.#configOf(kind, number),
+    );
+    return { number, peer, working: started.catch(fail) };
+  }
+
+  #callAll(method: 'start' | 'stop' | 'digest'): Promise<unknown[]> {
+    const calls = this.#clients.map(({ peer }) =>
+      peer.run(({ saved }, method) => (saved.client as StressClient)[method](), method),
+    );
+    return Promise.all(calls);
+  }
+
+  /** Lets the workload run for a while, then kills or stalls a thread. The choices depend only on the seed. */
   async #injectFault(kind: ClientKind, wanted?: VictimKind): Promise<FaultKind> {
-    const { killEveryMs } = this.#options;
-    const { kind: drawn, choice, loadMs, early } = planKill(this.#random);
-    const victim = wanted ?? drawn;
-    const stalls = this.#random.chance(STALL_CHANCE) && wanted === undefined;
-    await this.#collectFor((loadMs * 2 * killEveryMs) / (LOAD_MS_MIN + LOAD_MS_MAX));
+    const random = this.#random;
+    const victim =
+      wanted ?? (random.chance(CLIENT_CHANCE) ? 'client' : random.pick(VICTIM_KINDS.slice(1)));
+    const choice = random.below(2 ** 16);
+    await this.#collectFor(2 * this.#options.killEveryMs * random.next());
     if (victim === 'client') {
-      const slot = this.#slots[choice % this.#slots.length];
-      if (!early) await slot.working();
-      await slot.kill();
-      this.#spawn(slot, kind);
+      const index = choice % this.#clients.length;
+      if (!random.chance(EARLY_CHANCE)) await this.#clients[index].working;
+      await this.#killClient(this.#clients[index]);
+      this.#clients[index] = this.#spawn(kind);
       return victim;
     }
-    const what = victim === 'units' ? this.#unitOf(choice) : servedBy(victim);
+    const what = victim === 'units' ? this.#unitOf(choice) : victim;
+    const stalls = wanted === undefined && random.chance(STALL_CHANCE);
     if (stalls) await this.tango.stall(what, 1 + (choice % STALL_MS_MAX));
     else await this.tango.kill(what);
     return stalls ? 'stall' : victim;
+  }
+
+  /** Terminates a client. The outcomes of its operations in flight stay unknown. */
+  async #killClient({ number, peer }: ClientThread): Promise<void> {
+    await peer.kill();
+    this.#collect();
+    for (const [key, record] of this.#open) {
+      if (record.client === number && this.#open.delete(key)) this.#ended.push(record);
+    }
   }
 
   #unitOf(choice: number): number {
@@ -194,70 +235,36 @@ export class KillStress {
     return units[choice % units.length];
   }
 
+  #collect(): void {
+    for (const { number, ...record } of this.#notes.read()) {
+      const key = `${record.client}.${number}`;
+      if (this.#open.delete(key)) this.#ended.push(record);
+      else this.#open.set(key, record);
+    }
+  }
+
   async #collectFor(ms: number): Promise<void> {
     const end = monotonicMs() + ms;
     do {
       await sleep(COLLECT_MS);
-      for (const slot of this.#slots) slot.collect();
+      this.#collect();
       if (this.#death !== undefined) throw this.#death;
-      this.#checkHangs();
+      const [oldest] = this.#open.values();
+      if (this.#hangs.hangs(oldest))
+        throw new Error(`an operation is open for too long:\n${this.#describe()}`);
     } while (monotonicMs() < end);
   }
 
-  #checkHangs(): void {
-    for (const slot of this.#slots) {
-      const hanging = slot.hanging();
-      if (hanging === undefined) continue;
-      const what = `an operation of ${slot.name} is open for too long`;
-      throw new Error(`${what}: ${JSON.stringify(hanging.input)}\n${this.#describe()}`);
-    }
-  }
-
-  /** Describes each thread's in-flight operations and the state of the log, for an error message. */
+  /** Describes the operations in flight and the state of the log, for an error message. */
   #describe(): string {
-    const seats = this.#slots.map((slot) => {
-      const open = slot.open().map(({ call, input }) => {
-        return `${JSON.stringify(input)} for ${Math.round(monotonicMs() - call)} ms`;
-      });
-      return `${slot.describe()}: ${open.join(' · ') || 'nothing in flight'}`;
+    const open = [...this.#open.values()].map(({ client, call, input }) => {
+      return `client ${client}: ${JSON.stringify(input)} for ${Math.round(monotonicMs() - call)} ms`;
     });
     const { log, busy, attached } = this.tango.stats();
-    const { tail, decidedMark, epoch } = log;
     return [
-      ...seats,
+      ...open,
       `driver: round=${this.#rounds}, busy=${busy}, attached=${attached}, spawned=${this.#spawned}`,
-      `log: tail=${tail}, decided=${decidedMark}, epoch=${epoch}`,
+      `log: tail=${log.tail}, decided=${log.decidedMark}, epoch=${log.epoch}`,
     ].join('\n');
   }
-
-  async #stop(): Promise<void> {
-    const stopped = Promise.all(this.#slots.map((slot) => slot.stop()));
-    let isOver = false;
-    const over = (): void => {
-      isOver = true;
-    };
-    stopped.then(over, over);
-    // Keep collecting, because a client needs journal space to record the end of an operation.
-    while (!isOver) await this.#collectFor(0);
-    await stopped;
-    await this.#collectFor(0);
-  }
-
-  async #digestOfNewClient(kind: ClientKind): Promise<string> {
-    const { seed } = this.#options;
-    await using tango = await attach(this.tango.handle);
-    const client = await (await CLIENTS[kind]()).open({
-      tango,
-      journal: new JournalWriter(allocateJournal(), monotonicMs),
-      random: new Random(seed),
-      client: 0,
-      round: this.#rounds,
-      lanes: 0,
-    });
-    return await within(HANG_MS, 'the digest of new views', client.digest());
-  }
-}
-
-function servedBy(victim: 'sequencer' | 'monitor'): 'sequencer' | 'housekeeper' {
-  return victim === 'monitor' ? 'housekeeper' : victim;
 }

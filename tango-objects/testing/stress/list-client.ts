@@ -7,7 +7,7 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import { AppendLists } from './append-lists.ts';
-import type { Outcome } from './journal.ts';
+import type { Outcome } from './object-client.ts';
 import { failedOutcome, StressClient, type StressClientOptions } from './object-client.ts';
 
 export interface PlannedOperation {
@@ -17,7 +17,7 @@ export interface PlannedOperation {
   readonly value?: number;
 }
 
-/** The plan of a transaction, as recorded in the journal. */
+/** The plan of a transaction, as the client notes it. */
 export interface PlannedTransaction {
   readonly operations: readonly PlannedOperation[];
   /** Whether the transaction uses the few lists that all clients contend for. */

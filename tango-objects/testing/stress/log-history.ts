@@ -1,4 +1,4 @@
-/** Converts the journals of log clients into histories, and checks a batch of them. */
+/** Converts the records of log clients into histories, and checks a batch of them. */
 import type { LogEntry, Position } from '../../../runtime/log/log-entry.ts';
 import type { SharedLog } from '../../../runtime/shared-log.ts';
 import {
@@ -8,12 +8,12 @@ import {
 } from '../../../runtime/simulation/log-checker.ts';
 import { checkStream, scannedPositions } from '../../../runtime/simulation/log-scan.ts';
 import { checkedIdentityOf } from '../../../runtime/simulation/payloads.ts';
-import type { ClientRecord } from './object-history.ts';
+import type { ClientRecord } from './object-client.ts';
 
 export const STREAMS = [1, 2, 3, 4] as const;
 
 /**
- * The input of a journal record. A read returns `Found`, a play returns `Played`, and the other calls
+ * The input of a record. A read returns `Found`, a play returns `Played`, and the other calls
  * return a position.
  */
 export type LogCall =

@@ -5,16 +5,14 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Random } from '../../../actors/simulation/random.ts';
 import type { LogEntry } from '../../../runtime/log/log-entry.ts';
 import { checkPlayback, scannedPositions } from '../../../runtime/simulation/log-scan.ts';
 import { Payloads } from '../../../runtime/simulation/payloads.ts';
 import { amount, IS_LONG, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { planKill, VICTIM_KINDS } from './kill-plan.ts';
 import { type KillStressOptions, killStress } from './kill-stress.ts';
 import { auditBatch, checkBatch, checkCursors, operationsOf, valueIn } from './log-history.ts';
-import type { ClientRecord } from './object-history.ts';
+import type { ClientRecord } from './object-client.ts';
 
 const CYCLES = amount('CYCLES_KILL', { short: 4, long: 40 });
 const BATCH = { kills: Math.min(20, CYCLES), operations: 40 };
@@ -54,17 +52,9 @@ stress(`loses no entry and never hangs in ${CYCLES} kills`, () =>
 );
 
 for (const [when, options, message] of [
-  [
-    'an operation hangs',
-    { hangMs: -1 },
-    /open for too long.*client 0 as.*client 1 as.*log: tail=/s,
-  ],
-  ['no client can attach', { log: { attachMax: 1 } }, /client \d has exited: .*attachMax=1/],
-  [
-    'a client meets an error',
-    { log: { entryBytesMax: 4 } },
-    /client \d has (died|exited).*payload/,
-  ],
+  ['an operation hangs', { hangMs: -1 }, /open for too long.*client \d+: .*log: tail=/s],
+  ['no client can attach', { log: { attachMax: 1 } }, /client \d has failed: .*attachMax=1/],
+  ['a client meets an error', { log: { entryBytesMax: 4 } }, /client \d has failed: .*payload/],
 ] as const) {
   inLongRun(stress)(`fails when ${when}, and reports the seed and the client`, async () => {
     const text = await killStress({ ...DEFAULTS, clients: 2, ...options }, async (one) => {
@@ -74,20 +64,6 @@ for (const [when, options, message] of [
     assert.match(text, message);
   });
 }
-
-stress('plans kills deterministically and according to the weights', () => {
-  const planOf = (count: number) => {
-    const random = new Random(3);
-    return Array.from({ length: count }, () => planKill(random));
-  };
-  assert.equal(planOf(50), planOf(50));
-  const kills = planOf(10_000);
-  const shares = VICTIM_KINDS.map((one) => kills.filter(({ kind }) => kind === one).length / 100);
-  for (const [i, expected] of [50, 20, 15, 15].entries()) {
-    assert.ok(Math.abs(shares[i] - expected) < 2, `${VICTIM_KINDS[i]}: ${shares[i]} %`);
-  }
-  for (const { loadMs } of kills) assert.ok(loadMs >= 1 && loadMs <= 30);
-});
 
 stress('detects a payload that mixes two entries', () => {
   const value = 2 ** 40 + 1;

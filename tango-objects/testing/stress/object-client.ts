@@ -1,5 +1,5 @@
 /**
- * The base class of stress clients. It runs concurrent lanes of operations and journals the start and end
+ * The base class of stress clients. It runs concurrent lanes of operations and notes the start and end
  * of each operation.
  */
 import { createHash } from 'node:crypto';
@@ -8,11 +8,26 @@ import type { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { JOURNAL_FULL, type JournalWriter, type Outcome } from './journal.ts';
+
+export type Outcome = 'ok' | 'fail' | 'unknown';
+
+/** An operation, its outcome, and the client that performed it. */
+export interface ClientRecord {
+  readonly client: number;
+  readonly input: unknown;
+  readonly call: number;
+  /** Infinity if the operation has not finished. */
+  readonly return: number;
+  readonly outcome: Outcome;
+  readonly output?: unknown;
+}
+
+/** The record of an operation so far. `number` identifies the operation within its client. */
+export type OperationNote = ClientRecord & { readonly number: number };
 
 export interface StressClientOptions {
   readonly tango: Tango;
-  readonly journal: JournalWriter;
+  readonly note: (note: OperationNote) => void;
   readonly random: Random;
   /** A client number that is unique within the run. */
   readonly client: number;
@@ -24,12 +39,12 @@ export interface StressClientOptions {
 
 /** The probability that a lane yields to the event loop, which lets the thread receive the stop command. */
 const YIELD_CHANCE = 0.25;
-const SLEEP_MS = 1;
 const VALUES_PER_CLIENT = 2 ** 20;
 
 export abstract class StressClient {
-  protected readonly options: StressClientOptions;
+  readonly options: StressClientOptions;
   #value: number;
+  #operations = 0;
   #stopped = false;
   #lanes: Promise<unknown> = Promise.resolve();
 
@@ -67,19 +82,16 @@ export abstract class StressClient {
   }
 
   /**
-   * Journals the input, runs the operation, and journals the outcome. `failed` maps an error to an outcome.
+   * Notes the input, runs the operation, and notes the outcome. `failed` maps an error to an outcome.
    */
   protected async perform(
     input: unknown,
     operation: () => unknown,
     failed: (error: unknown) => Outcome = failedOutcome,
   ): Promise<unknown> {
-    const { journal } = this.options;
-    let number = journal.begin(input);
-    while (number === JOURNAL_FULL) {
-      await sleep(SLEEP_MS);
-      number = journal.begin(input);
-    }
+    const { note, client } = this.options;
+    const begun = { client, number: ++this.#operations, input, call: monotonicMs() };
+    note({ ...begun, return: Number.POSITIVE_INFINITY, outcome: 'unknown' });
     let outcome: Outcome = 'ok';
     let output: unknown;
     try {
@@ -88,8 +100,7 @@ export abstract class StressClient {
       outcome = failed(error);
       output = isTangoError(error) ? error.code : String(error);
     }
-    const time = monotonicMs();
-    while (!journal.end(number, time, outcome, output)) await sleep(SLEEP_MS);
+    note({ ...begun, return: monotonicMs(), outcome, output });
     return outcome === 'ok' ? output : undefined;
   }
 

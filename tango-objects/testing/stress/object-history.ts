@@ -1,16 +1,8 @@
-/** Converts journal records into histories for the checkers, and summarizes the results. */
-import { checkLinearizability } from '../checkers/linearizability.ts';
-import type { ListOperation, Transaction } from '../checkers/list-transaction.ts';
-import { counterModel, mapModel, registerModel } from '../checkers/models.ts';
-import type { Model, Operation } from '../checkers/operation.ts';
-import type { RecordedOperation } from './journal.ts';
-import type { FoundLists, PlannedOperation, PlannedTransaction } from './list-client.ts';
-import type { PlannedCall } from './operation-client.ts';
+/** Converts the records of stress clients into histories for the checkers, and summarizes the results. */
 
-/** A recorded operation and the client that performed it. */
-export interface ClientRecord extends RecordedOperation {
-  readonly client: number;
-}
+import type { ListOperation, Transaction } from '../checkers/list-transaction.ts';
+import type { FoundLists, PlannedOperation, PlannedTransaction } from './list-client.ts';
+import type { ClientRecord } from './object-client.ts';
 
 /**
  * Converts records into transactions. A nested transaction that threw becomes a separate failed
@@ -66,31 +58,4 @@ export function contentionOf(records: readonly ClientRecord[]): { ended: number;
     aborted++;
   }
   return { ended, aborted };
-}
-
-/** Checks the register, counter and map histories. Returns a message for each history that fails. */
-export function findOperationViolations(records: readonly ClientRecord[]): string[] {
-  return [
-    ...violationsOf(records, 'register', registerModel()),
-    ...violationsOf(records, 'counter', counterModel()),
-    ...violationsOf(records, 'map', mapModel()),
-  ];
-}
-
-function violationsOf<State, Input, Output>(
-  records: readonly ClientRecord[],
-  object: PlannedCall['object'],
-  model: Model<State, Input, Output>,
-): string[] {
-  const history = records.flatMap((record): Operation<Input, Output>[] => {
-    const call = record.input as PlannedCall;
-    if (call.object !== object || record.outcome === 'fail') return [];
-    const end = record.outcome === 'ok' ? record.return : Number.POSITIVE_INFINITY;
-    const output = record.output as Output;
-    return [
-      { client: record.client, input: call.input as Input, output, call: record.call, return: end },
-    ];
-  });
-  const { verdict, explanation } = checkLinearizability(model, history);
-  return verdict === 'ok' ? [] : [`${object}, ${verdict}: ${explanation}`];
 }
