@@ -1,9 +1,3 @@
-/**
- * Tests, in every storage location, the job calls that need workers: groups, limits, results and the ways to
- * end an attempt, with a killed thread, a checkpoint, history, a feed and a restart.
- */
-import { extname } from 'node:path';
-import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
@@ -17,7 +11,6 @@ import { LOCATIONS, LogLocations } from './places.ts';
 const WAIT_MS_MAX = 60_000;
 const KEPT = { keepMs: 600_000, backoffMs: 1, jitter: 0.5 };
 const GROUPED = ['killed', 'postponed', 'hangs', 'fails', 'last'];
-const WORKER = new URL(`./job-places-worker${extname(import.meta.url)}`, import.meta.url);
 
 const logs = new OpenedLogs({
   logBytes: 2 ** 26,
@@ -56,18 +49,23 @@ for (const place of LOCATIONS) {
       ['early', ...GROUPED].map((key) => otherJobs.result(key).catch((error) => error.message)),
     );
 
-    const worker = new Worker(WORKER, { workerData: tango.handle });
-    let position: number;
-    try {
-      const hasBegun = () =>
-        jobs.get('early')?.state === 'done' && jobs.get('killed')?.progress === 'begun';
-      await until('both jobs have begun', hasBegun);
-      await jobs.limit({ concurrency: 1, max: 3, perMs: 20 });
-      position = await tango.sync();
-      await tango.checkpoint();
-    } finally {
-      await worker.terminate();
-    }
+    const peer = (await logs.attachThread(tango)).start(async ({ tango }) => {
+      await (await tango.jobs('jobs')).work(
+        async (job) => {
+          await job.progress('begun');
+          if (job.key === 'early') await job.finish();
+          await new Promise(() => {});
+        },
+        { concurrency: 2 },
+      );
+    });
+    const hasBegun = () =>
+      jobs.get('early')?.state === 'done' && jobs.get('killed')?.progress === 'begun';
+    await until('both jobs have begun', hasBegun);
+    await jobs.limit({ concurrency: 1, max: 3, perMs: 20 });
+    const position = await tango.sync();
+    await tango.checkpoint();
+    await peer.kill();
 
     const order: string[] = [];
     const run = async (job: Job): Promise<unknown> => {

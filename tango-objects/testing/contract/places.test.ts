@@ -3,9 +3,7 @@
  * the models cannot express: the jobs and permits of killed threads pass to other threads, and exports,
  * history and feeds reflect that.
  */
-import { once } from 'node:events';
-import { extname } from 'node:path';
-import { Worker } from 'node:worker_threads';
+
 import fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
@@ -13,12 +11,12 @@ import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { JobChange } from '../../jobs/job-change.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { TangoLock } from '../../lock/tango-lock.ts';
-import { attach, type Tango } from '../../tango.ts';
+import type { Tango } from '../../tango.ts';
+import type { PeerScope } from '../processes/peer-worker.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import { CONTRACT_CASES, exportOf, feedOf } from './contract-cases.ts';
 import { ContractFixture } from './contract-fixture.ts';
 import { CONTRACTS } from './contracts.ts';
-import type { HolderConfig } from './holder-worker.ts';
 import { Caller, expectSame, ModelCaller } from './object-contract.ts';
 import { LOCATIONS, LogLocations } from './places.ts';
 import { runStep, stepsOf } from './steps.ts';
@@ -39,7 +37,6 @@ const JOBS_PER_THREAD = 20;
 const JOBS = 2 * KILLS * JOBS_PER_THREAD + 10;
 const PERMITS = 3;
 const WAIT_MS_MAX = 120_000;
-const WORKER = new URL(`./holder-worker${extname(import.meta.url)}`, import.meta.url);
 
 const logs = new OpenedLogs({
   logBytes: 2 ** 26,
@@ -52,18 +49,6 @@ const test = inLongRun(all);
 const places = new LogLocations();
 
 all.after(() => places.close());
-
-/**
- * Opens one client on each link. Over etcd and in a shared directory, the clients have separate owners, as if
- * they were in two processes.
- */
-async function twoClients(place: string): Promise<Tango[]> {
-  const options = await places.newLog(place);
-  const tango = await logs.openWithThreads(options);
-  if (options.etcd === undefined && options.processes !== true)
-    return [tango, logs.add(await attach(tango.handle, { link: 'mailbox' }))];
-  return [tango, await logs.openWithThreads({ ...options, link: 'mailbox' })];
-}
 
 for (const place of LOCATIONS.slice(1)) {
   test(`objects satisfy their contracts ${place}, SEED=${SEED}`, async () => {
@@ -84,7 +69,7 @@ for (const place of LOCATIONS.slice(1)) {
   });
 
   test(`two clients alternate while one does not wait for the disk, ${place}, SEED=${SEED}`, async () => {
-    const clients = await twoClients(place);
+    const clients = await places.twoClients(logs, place);
     for (const contract of OBJECTS) {
       const { name, options, calls } = contract;
       const later = { ...contract, options: Object.assign({ durability: 'later' }, options) };
@@ -105,7 +90,7 @@ for (const place of LOCATIONS.slice(1)) {
 
 for (const place of LOCATIONS) {
   test(`a feed reports the time at which a cleared range was evaluated, ${place}`, async () => {
-    const [tango, other] = await twoClients(place);
+    const [tango, other] = await places.twoClients(logs, place);
     const map = await tango.sortedMap<number, number>('map');
     const before = Date.now();
     await tango.transact(() => {
@@ -120,7 +105,7 @@ for (const place of LOCATIONS) {
   });
 
   test(`jobs and permits of killed threads pass to other threads, ${place}, SEED=${SEED}`, async () => {
-    const clients = await twoClients(place);
+    const clients = await places.twoClients(logs, place);
     const [tango, other] = clients;
     const [jobs, tokens] = [await tango.jobs('jobs'), await tango.map<string, number[]>('tokens')];
     const lock = await tango.lock('lock', { permits: PERMITS });
@@ -170,35 +155,54 @@ for (const place of LOCATIONS) {
 async function killHolders(tango: Tango, seat: number, keys: readonly string[]) {
   const heldJobs: { key: string; position: number }[] = [];
   for (let i = 0; i < KILLS; i++) {
-    const workerData: HolderConfig = {
-      handle: tango.handle,
-      link: seat === 0 ? 'direct' : 'mailbox',
-      permits: PERMITS,
-      stuckJob: 1 + ((SEED + 3 * i + seat) % 10),
-      jobsMax: JOBS_PER_THREAD,
-    };
-    const worker = new Worker(WORKER, { workerData });
-    try {
-      const [key] = await within(WAIT_MS_MAX, 'a job and a permit', once(worker, 'message'));
-      heldJobs.push({ key, position: await tango.sync() });
-      // The next thread starts from this checkpoint.
-      const [lines, objects] = await Promise.all([
-        exportOf(tango),
-        tango.objects(),
-        tango.checkpoint(),
-        worker.terminate(),
-      ]);
-      assert.equal(
-        lines.flatMap((line) => line.key ?? []).sort(),
-        keys,
-        'each is done, or still a job',
-      );
-      assert.equal(objects.map(({ object }) => object).sort(), ['jobs', 'tokens']);
-    } finally {
-      await worker.terminate();
-    }
+    const peer = await logs.attachThread(tango, { link: seat === 0 ? 'direct' : 'mailbox' });
+    peer.start(workWithPermits, PERMITS, 1 + ((SEED + 3 * i + seat) % 10), JOBS_PER_THREAD);
+    const key = (await peer.reported()) as string;
+    heldJobs.push({ key, position: await tango.sync() });
+    // The next thread starts from this checkpoint.
+    const [lines, objects] = await Promise.all([
+      exportOf(tango),
+      tango.objects(),
+      tango.checkpoint(),
+      peer.kill(),
+    ]);
+    assert.equal(
+      lines.flatMap((line) => line.key ?? []).sort(),
+      keys,
+      'each is done, or still a job',
+    );
+    assert.equal(objects.map(({ object }) => object).sort(), ['jobs', 'tokens']);
   }
   return heldJobs;
+}
+
+/** Runs up to `jobsMax` jobs, each under a permit. Reports the key of job `stuckJob`, and never ends it. */
+async function workWithPermits(
+  { tango, report }: PeerScope,
+  permits: number,
+  stuckJob: number,
+  jobsMax: number,
+) {
+  const tokens = await tango.map<string, number[]>('tokens');
+  const lock = await tango.lock('lock', { permits });
+  const stop = new AbortController();
+  let begun = 0;
+  await (await tango.jobs('jobs')).work(
+    async (job) => {
+      const number = ++begun;
+      if (number === jobsMax) stop.abort();
+      const hold = await lock.acquire();
+      if (number === stuckJob) await new Promise(() => report(job.key));
+      const finish = (): void => {
+        tokens.updateSync(job.key, (before = []) => [...before, hold.token]);
+        job.finishSync();
+      };
+      await tango
+        .transact(finish, { durability: number % 2 === 0 ? 'later' : 'commit' })
+        .finally(() => hold.release());
+    },
+    { concurrency: 3, signal: stop.signal },
+  );
 }
 
 all.run();

@@ -3,6 +3,8 @@
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { attach, type Tango } from '../../tango.ts';
+import type { OpenedLogs } from '../support/opened-logs.ts';
 
 export const LOCATIONS = [
   'in memory',
@@ -12,7 +14,7 @@ export const LOCATIONS = [
 ];
 
 export class LogLocations {
-  #etcd: EtcdCluster | undefined;
+  etcd: EtcdCluster | undefined;
   #logs = 0;
 
   async newLog(place: string): Promise<OpenOptions> {
@@ -20,8 +22,25 @@ export class LogLocations {
     if (place === 'on disk') return { directory: temporaryDirectory() };
     if (place === 'in a shared directory')
       return { directory: temporaryDirectory(), processes: true };
-    this.#etcd ??= await EtcdCluster.start();
-    return { etcd: { endpoints: this.#etcd.endpoints, prefix: `log${++this.#logs}` } };
+    this.etcd ??= await EtcdCluster.start();
+    return { etcd: { endpoints: this.etcd.endpoints, prefix: `log${++this.#logs}` } };
+  }
+
+  /**
+   * Opens a new log, with one client on each link. Over etcd and in a shared directory, the clients have
+   * separate owners, as if they were in two processes.
+   */
+  async twoClients(logs: OpenedLogs, place: string): Promise<[Tango, Tango]> {
+    const options = await this.newLog(place);
+    const tango = await logs.openWithThreads(options);
+    const hasOneOwner = options.etcd === undefined && options.processes !== true;
+    const link = 'mailbox';
+    return [
+      tango,
+      hasOneOwner
+        ? logs.add(await attach(tango.handle, { link }))
+        : await logs.openWithThreads({ ...options, link }),
+    ];
   }
 
   newDirectory(): string {
@@ -30,6 +49,6 @@ export class LogLocations {
 
   /** Call this AFTER the logs are closed. */
   async close(): Promise<void> {
-    await this.#etcd?.stop();
+    await this.etcd?.stop();
   }
 }

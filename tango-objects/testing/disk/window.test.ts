@@ -2,20 +2,20 @@
  * An on-disk log holds only its newest part, the window, in memory. Older entries are read from the store's
  * file.
  */
-import { once } from 'node:events';
+
 import { readFileSync, writeFileSync } from 'node:fs';
-import { extname, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { Worker } from 'node:worker_threads';
+import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../common/tango-error.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { BatchReader } from '../../../runtime/store/batch.ts';
 import { segmentOffset } from '../../../runtime/store/segments.ts';
 import { STORE_NAME } from '../../../runtime/store/store-file.ts';
 import { readHeader } from '../../../runtime/store/store-shape.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { errorOf } from '../../../shared-memory/testing/fixtures.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
+import { moduleUrl } from '../processes/peer.ts';
 import { LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import {
   assertBytes,
@@ -31,7 +31,6 @@ const MIB = 2 ** 20;
 const STEPS = amount('STEPS', { short: 240, long: 1500 });
 /** The number of steps that fills more than the window and more than two segments. */
 const WINDOW_STEPS = 110;
-const WORKER = new URL(`./window-worker${extname(import.meta.url)}`, import.meta.url);
 
 const logs = new OpenedLogs({ durability: 'later' });
 const window = logs.suite('the memory window of a store');
@@ -68,11 +67,7 @@ function damage(label: string): number {
  * `offset`.
  */
 async function assertCorrupt(call: Promise<unknown>, offset: number): Promise<void> {
-  const error = await call.then(
-    () => undefined,
-    (error: unknown) => error,
-  );
-  assert.ok(error instanceof TangoError, `a TangoError, not ${error}`);
+  const error = await errorOf(call);
   assert.is(error.code, 'ERR_CORRUPT');
   const named = Number(/file=\S*log, offset=(\d+)/.exec(error.message)?.[1]);
   assert.ok(named <= offset && offset - named < 2 * MIB, `${error.message}; damaged at ${offset}`);
@@ -84,8 +79,12 @@ for (const link of LINKS) {
     const steps = await writeHistory(tango, STEPS);
     assertEvicted(tango, steps[STEPS / 3]);
     await checkHistory(tango, steps);
-    const worker = new Worker(WORKER, { workerData: { handle: tango.handle, link, steps } });
-    assert.equal(await once(worker, 'exit'), [0]);
+    await (await logs.attachThread(tango, { link })).run(
+      async ({ tango, load }, url, steps) =>
+        (await load<{ checkHistory: typeof checkHistory }>(url)).checkHistory(tango, steps),
+      moduleUrl('disk/window-history'),
+      steps,
+    );
     const reopened = await reopen(tango, { link });
     await checkHistory(reopened, await writeHistory(reopened, 10, steps));
   });
@@ -223,10 +222,10 @@ window('a reopened store notices that the data of its last checkpoint was remove
   await map.clear();
   tango = await reopen(tango, { historyBytes: 0 });
   await tango.map('large');
-  for (let waits = 0; (await tango.log.read(covered)).kind !== 'trimmed'; waits++) {
-    assert.ok(waits < 1000, 'the checkpoint is trimmed');
-    await sleep(20);
-  }
+  await until(
+    'the checkpoint is trimmed',
+    async () => (await tango.log.read(covered)).kind === 'trimmed',
+  );
 });
 
 window('logBytes: null leaves the remembered limit in place', async () => {

@@ -3,44 +3,21 @@
  */
 
 import { once } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
-import { within } from '../../../shared-memory/testing/within.ts';
+import { codeOf, temporaryDirectory, thrownBy } from '../../../shared-memory/testing/fixtures.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { TangoJobs } from '../../jobs/tango-jobs.ts';
-import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
-import type { JobsWorkerConfig } from './jobs-worker.ts';
+import { countJobs, holdJob } from './job-peers.ts';
 
 const TIMEOUT_MS = 20_000;
 const JOBS = amount('JOBS', { short: 600, long: 40_000 });
 const KILLS = amount('KILLS', { short: 2, long: 40 });
 
-const test = withCaseFilter(suite('jobs'));
 const logs = new OpenedLogs({ logBytes: 2 ** 26 });
-const workers: Worker[] = [];
-
-test.after.each(async () => {
-  await Promise.all(workers.splice(0).map((worker) => worker.terminate()));
-  await logs.close();
-});
-
-async function start(
-  tango: Tango,
-  what: JobsWorkerConfig['what'],
-  concurrency = 4,
-): Promise<Worker> {
-  const order: JobsWorkerConfig = { handle: tango.handle, what, concurrency };
-  const worker = new Worker(new URL('./jobs-worker.js', import.meta.url), { workerData: order });
-  workers.push(worker);
-  await once(worker, 'message');
-  return worker;
-}
+const test = logs.suite('jobs');
 
 /** Works on jobs in this thread until `done` resolves, then waits for work() to end. */
 async function workUntil<T>(
@@ -75,7 +52,7 @@ for (const link of LINKS) {
       sums.setSync('orders', 1);
       jobs.addSync(4, { key: 'with data' });
     });
-    await assertRejects(() =>
+    await thrownBy(() =>
       tango.transact(() => {
         jobs.addSync(1000);
         throw new Error('no');
@@ -96,36 +73,6 @@ for (const link of LINKS) {
     assert.equal(attempts.filter((attempt) => attempt > 1).length, 1);
   });
 }
-
-async function assertRejects(call: () => Promise<unknown>): Promise<void> {
-  await call().then(
-    () => assert.unreachable(),
-    () => {},
-  );
-}
-
-test('a job that is deleted while it runs is lost, and its transaction has no effect', async () => {
-  const tango = await logs.open();
-  const jobs = await tango.jobs<string>('jobs');
-  const map = await tango.map<string, number>('map');
-  const key = await jobs.add('x');
-  let code = '';
-  await workUntil(
-    jobs,
-    async (job) => {
-      assert.ok(await jobs.delete(key));
-      if (!job.signal.aborted) await within(TIMEOUT_MS, 'its signal', once(job.signal, 'abort'));
-      code = await codeOf(() =>
-        tango.transact(() => {
-          map.setSync('k', 1);
-          job.finishSync();
-        }),
-      );
-    },
-    () => tango.until(() => code || undefined),
-  );
-  assert.equal([code, map.size, jobs.stats().running], ['ERR_SESSION_EXPIRED', 0, 0]);
-});
 
 for (const cause of ['deleted', 'aborted', 'finished'] as const) {
   test(`finish() fails its transaction, and otherwise rejects, if the job is ${cause}`, async () => {
@@ -180,10 +127,10 @@ test('another thread takes over the jobs of a killed thread', async () => {
   const tango = await logs.openWithThreads();
   const jobs = await tango.jobs<string>('jobs');
   await jobs.add('x', { key: 'k', backoffMs: 1 });
-  const worker = await start(tango, 'hold');
+  const worker = await holdJob(logs, tango);
   assert.equal(jobs.stats(), { waiting: 0, running: 1, failed: 0, lateMs: 0 });
   assert.is([...jobs.endedSessions()].length, 1, 'this thread watches for its death');
-  await worker.terminate();
+  await worker.kill();
   let attempt = 0;
   const done = async (job: Job<string>): Promise<void> => void (attempt = job.attempt);
   await workUntil(jobs, done, () => tango.until(isEmpty(jobs)));
@@ -200,28 +147,21 @@ test('close() releases running jobs, and drain() waits for them', async () => {
     begun = job;
     return once(job.signal, 'abort');
   });
-  await within(
-    TIMEOUT_MS,
-    'a job',
-    tango.until(() => jobs.stats().running || undefined),
-  );
-  await within(
-    TIMEOUT_MS,
-    'its delivery',
-    tango.until(() => begun),
-  );
+  await until('the job has begun', () => begun !== undefined);
   await otherJobs.drain({ timeoutMs: 20 });
   assert.is(jobs.stats().running, 1);
   await other.close();
   await within(TIMEOUT_MS, 'the end of the work', work);
-  assert.ok(String(begun?.signal.reason).includes('the log is closed'));
+  assert.is(begun?.signal.reason.code, 'ERR_CLOSED');
   await tango.sync();
   const [back] = jobs.list('waiting');
   assert.is(back.attempt, 0);
   await within(TIMEOUT_MS, 'nothing', jobs.drain());
   const stop = new AbortController();
   const idle = jobs.work(() => assert.unreachable(), { signal: stop.signal });
-  await sleep(30);
+  // A worker that ignored the drain would have taken the job before this change completes.
+  await jobs.add('y');
+  assert.is(jobs.stats().running, 0);
   stop.abort();
   await idle;
 });
@@ -232,7 +172,7 @@ test('jobs survive a restart', async () => {
   const jobs = await before.jobs<string>('jobs');
   await jobs.add('a', { key: 'a', backoffMs: 1 });
   await jobs.add('b', { key: 'b' });
-  await start(before, 'hold', 1);
+  await holdJob(logs, before);
   await jobs.drain({ timeoutMs: 1 });
   await before.close();
   const after = await logs.openWithThreads({ directory });
@@ -257,13 +197,13 @@ test(`every job takes effect exactly once, KILLS=${KILLS} JOBS=${JOBS}`, async (
     await Promise.all(some.map((key) => jobs.add('counts', { key, backoffMs: 1, retries: 1000 })));
   }
   await jobs.add('fails', { key: 'fails', backoffMs: 1, retries: 3 });
-  const all = [await start(tango, 'count'), await start(tango, 'count')];
+  const all = [await countJobs(logs, tango, 4), await countJobs(logs, tango, 4)];
   for (let kill = 0; kill < KILLS; kill++) {
     const left = JOBS * (1 - (kill + 1) / (KILLS + 1));
     const hasCome = (): true | undefined => jobs.stats().waiting <= left || undefined;
     await within(TIMEOUT_MS, 'progress', tango.until(hasCome));
-    await all[kill % 2].terminate();
-    all[kill % 2] = await start(tango, 'count');
+    await all[kill % 2].kill();
+    all[kill % 2] = await countJobs(logs, tango, 4);
   }
   await within(10 * TIMEOUT_MS, 'all jobs', tango.until(isEmpty(jobs)));
   assert.is(done.size, JOBS);

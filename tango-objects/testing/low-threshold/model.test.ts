@@ -3,16 +3,16 @@
  * Changes and nested transactions overlap with checkpoints and rebases. Iterators, snapshots and a sleeping
  * thread outlive their tables, and the store is restarted. `SEED=` reproduces the calls, but not the timing.
  */
+
 import { deepEqual, equal } from 'node:assert/strict';
-import { once } from 'node:events';
-import { extname } from 'node:path';
 import { setImmediate as nextTick } from 'node:timers/promises';
-import { Worker } from 'node:worker_threads';
 import { Random } from '../../../actors/simulation/random.ts';
 import { amount, IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
-import { until, within } from '../../../shared-memory/testing/within.ts';
+import { unblock } from '../../../shared-memory/testing/block.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
+import { moduleUrl } from '../processes/peer.ts';
 import { changesOf } from '../support/map-kinds.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import {
@@ -31,10 +31,8 @@ const ROUNDS = amount('ROUNDS', { short: 2, long: 10 });
 const STEPS_PER_ROUND = 30;
 /** The size of a few entries. */
 const THRESHOLD_BYTES = 150;
-const WAIT_MS_MAX = 60_000;
 const DAY = { ttlMs: 86_400_000 };
 const ABANDONED = new Error('the transaction function throws');
-const SLEEPER = new URL(`./sleeper-worker${extname(import.meta.url)}`, import.meta.url);
 
 /** Maps the number of each key to the number of its value, and whether the entry has a deadline. */
 type Model = Map<number, { readonly n: number; readonly isTimed: boolean }>;
@@ -207,17 +205,26 @@ for (const kind of KINDS.slice(0, 2)) {
 
 models.run();
 
-/** Starts a thread that sleeps with an open iterator. Resolves to a function that wakes and checks it. */
+/** Starts a thread that blocks with an open iterator. Resolves to a function that wakes and checks it. */
 async function startSleeper({ tango, collection }: Client, kind: Kind) {
-  const worker = new Worker(SLEEPER, { workerData: { handle: tango.handle, kind } });
-  const answer = async () => (await within(WAIT_MS_MAX, 'an answer', once(worker, 'message')))[0];
-  const elements = [...collection];
-  await answer();
-  worker.unref();
+  const [elements, signal] = [[...collection], new SharedArrayBuffer(4)];
+  const peer = (await logs.attachThread(tango)).start(
+    async ({ tango, load, report, blockUntilNotified }, url, kind, signal) => {
+      const { openCollection, dump } = await load<typeof import('./collections.ts')>(url);
+      const collection = await openCollection(tango, kind);
+      const iterator = collection[Symbol.iterator]();
+      report();
+      blockUntilNotified(signal);
+      report([[...iterator], dump(collection)]);
+    },
+    moduleUrl('low-threshold/collections'),
+    kind,
+    signal,
+  );
+  await peer.reported();
   return async () => {
-    worker.ref();
-    worker.postMessage('wake');
-    deepEqual(await answer(), [elements, dump(collection)]);
-    await worker.terminate();
+    unblock(signal);
+    deepEqual(await peer.reported(2), [elements, dump(collection)]);
+    await peer.kill();
   };
 }

@@ -3,14 +3,11 @@
  * merged.
  */
 
-import { once } from 'node:events';
-import { extname } from 'node:path';
 import { inspect } from 'node:util';
-import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
-import { until, within } from '../../../shared-memory/testing/within.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import type { MetricsOptions } from '../../monitoring/metrics.ts';
 import { mergeMetrics } from '../../monitoring/metrics-text.ts';
 import type { Tango } from '../../tango.ts';
@@ -50,24 +47,32 @@ class Probe extends TangoObject {
 }
 
 metrics('counters include the work of a thread that blocks and is then killed', async () => {
-  const tango = await logs.openWithThreads({});
-  const file = new URL(`./metrics-worker${extname(import.meta.url)}`, import.meta.url);
-  const worker = new Worker(file, { workerData: tango.handle });
+  const tango = await logs.openWithThreads({ compaction: false });
+  await tango.map('map');
+  const peer = await logs.attachThread(tango);
   const counted = () => ['appends_total', 'conflicts_total'].map((name) => gauge(tango, name));
-  try {
-    await within(30_000, 'the worker', once(worker, 'message'));
-    const [tail, [appends]] = [tango.log.tailSync(), counted()];
-    worker.postMessage(10);
-    await within(30_000, 'the changes', once(worker, 'message'));
-    const expected = [appends + tango.log.tailSync() - tail, 1];
-    assert.ok(expected[0] >= appends + 12);
-    assert.equal(counted(), expected);
-    await worker.terminate();
-    assert.equal(counted(), expected);
-    await until('the thread is gone', () => gauge(tango, 'threads') === 1);
-  } finally {
-    await worker.terminate();
-  }
+  const [tail, [appends]] = [tango.log.tailSync(), counted()];
+  peer.start(async ({ tango, library, report }) => {
+    const [map, same] = [
+      await tango.map('map'),
+      await (await library.attach(tango.handle)).map('map'),
+    ];
+    for (let i = 0; i < 10; i++) map.setSync(i, i);
+    let attempts = 0;
+    tango.transactSync(() => {
+      map.setSync('copy', map.get(0));
+      if (++attempts === 1) same.setSync(0, -1);
+    });
+    report();
+    for (;;);
+  });
+  await peer.reported();
+  const expected = [appends + tango.log.tailSync() - tail, 1];
+  assert.ok(expected[0] >= appends + 12);
+  assert.equal(counted(), expected);
+  await peer.kill();
+  assert.equal(counted(), expected);
+  await until('the thread is gone', () => gauge(tango, 'threads') === 1);
 });
 
 for (const compaction of [undefined, false] as const) {

@@ -2,11 +2,8 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
-import { rmSync } from 'node:fs';
 import { get, type IncomingMessage } from 'node:http';
-import { extname } from 'node:path';
 import { inspect } from 'node:util';
-import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
@@ -21,6 +18,7 @@ import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtu
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { TangoLogMap } from '../../map/tango-log-map.ts';
 import type { ExportOptions, Tango } from '../../tango.ts';
+import { countJobs, holdJob } from '../jobs/job-peers.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
@@ -47,7 +45,6 @@ async function opened(place: string, link: 'direct' | 'mailbox'): Promise<[Tango
     return [await logs.openWithThreads(options), await logs.openWithThreads(options)];
   }
   const directory = place === 'disk' && temporaryDirectory();
-  if (directory) cleanups.push(() => rmSync(directory, { recursive: true }));
   const tango = await (directory ? logs.openWithThreads({ link, directory }) : logs.open({ link }));
   return [tango, await logs.attach(tango)];
 }
@@ -115,14 +112,6 @@ async function failJob(tango: Tango, error: Error): Promise<void> {
   await tango.until(() => mail.stats().failed || undefined);
   stop.abort();
   await work;
-}
-
-async function startWorker(tango: Tango, what: 'hold' | 'count'): Promise<Worker> {
-  const workerData = { handle: tango.handle, what, concurrency: 1 };
-  const file = new URL(`../jobs/jobs-worker${extname(import.meta.url)}`, import.meta.url);
-  const worker = new Worker(file, { workerData });
-  await within(TIMEOUT_MS, 'a worker', once(worker, 'message'));
-  return worker;
 }
 
 testAllBackends(
@@ -217,10 +206,10 @@ if (IS_LONG) {
     async (tango, other) => {
       const jobs = await other.jobs('jobs');
       for (let added = 300; added <= 600; added += 300) {
-        const worker = await startWorker(other, 'count');
+        const worker = await countJobs(logs, other, 1);
         await Promise.all(Array.from({ length: 300 }, () => jobs.add('x', { backoffMs: 1 })));
         const trim = async (): Promise<void> => other.forget(await other.checkpoint());
-        for (const meanwhile of [trim, () => worker.terminate()]) {
+        for (const meanwhile of [trim, () => worker.kill()]) {
           const [lines] = await Promise.all([parsed(tango.export()), meanwhile()]);
           // Each key appears once: as a job, or in the map of finished jobs.
           const keys = lines.flatMap(({ key }) => key ?? []);
@@ -347,9 +336,9 @@ inLongRun(cases)(
     const [failures, epochs] = [collectEvents('job-failed'), collectEvents('reconfigured')];
     const both = [await tango.jobs('jobs'), await (await logs.attach(tango)).jobs('jobs')];
     await both[0].add('x', { key: 'k' });
-    const worker = await startWorker(tango, 'hold');
+    const worker = await holdJob(logs, tango);
     for (const jobs of both) assert.is(jobs.stats().running, 1);
-    await worker.terminate();
+    await worker.kill();
     await until('the failure', () => failures.length > 0);
     await tango.kill('sequencer');
     const ofNow = () => epochs.filter(({ epoch }) => epoch === tango.stats().log.epoch);

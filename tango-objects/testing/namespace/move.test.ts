@@ -1,32 +1,18 @@
 /** Tests that a moved node is always in exactly one namespace, even if the moving thread is killed. */
 
-import { once } from 'node:events';
-import { extname } from 'node:path';
-import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
-import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
-import type { NamespaceWorkerConfig } from './namespace-worker.ts';
 
-const DEADLINE_MS = 20_000;
-const WORKER = new URL(`./namespace-worker${extname(import.meta.url)}`, import.meta.url);
 const KILLS = IS_LONG ? 20 : 1;
 const MOVERS = 2;
 const SEQUENTIAL = { sequential: true };
 
-const moves = suite('move');
 const logs = new OpenedLogs({ logBytes: 64 * 2 ** 20, link: 'direct', compaction: false });
-const workers: Worker[] = [];
-
-moves.after.each(async () => {
-  for (const worker of workers.splice(0)) await worker.terminate();
-  await logs.close();
-});
+const moves = logs.suite('move');
 
 async function openTwoNamespaces() {
   const tango = await logs.open();
@@ -200,7 +186,7 @@ moves('joins a transaction with other objects, and conflicts only on the moved n
   await tango.transact(() => {
     one.moveSync('/a', other, '/moved');
     log.pushSync('/a');
-    // A descendant that is created meanwhile causes a retry and is moved too. An unrelated node stays.
+    // A descendant that is created meanwhile causes a retry and is moved too. Another node stays.
     if (runs === 0) same.createSync('/beside');
     if (runs++ === 0) same.createSync('/a/c/late', 'late');
   });
@@ -223,30 +209,30 @@ inLongRun(moves)(
     one.createSync('/token', 'the one');
     one.createSync('/token/below', 'it');
     const from = tango.log.tailSync();
-    const start = async (): Promise<Worker> => {
-      const workerData: NamespaceWorkerConfig = {
-        ...{
-          handle: tango.handle,
-          namespaces: ['one', 'other'],
-          what: 'move',
-          unblockSignal: new SharedArrayBuffer(4),
-        },
-      };
-      const worker = new Worker(WORKER, { workerData });
-      workers.push(worker);
-      await within(DEADLINE_MS, 'it begins', once(worker, 'message'));
-      return worker;
-    };
+    const start = async () =>
+      (await logs.attachThread(tango)).start(async ({ tango, report, codeOf }) => {
+        const [one, other] = [await tango.namespace('one'), await tango.namespace('other')];
+        for (;;) {
+          report();
+          for (let i = 0; i < 10; i++) {
+            // The token may be in the other namespace by now, in which case the move fails harmlessly.
+            await codeOf(() => one.moveSync('/token', other));
+            await codeOf(() => other.moveSync('/token', one));
+          }
+          // Leave the other threads time to move the token.
+          await new Promise((resolve) => setTimeout(resolve, 40));
+        }
+      });
     const movers = await Promise.all(Array.from({ length: MOVERS }, start));
     for (let kill = 0; kill < KILLS; kill++) {
-      const mover = movers.shift() as Worker;
-      await within(DEADLINE_MS, 'it moves', once(mover, 'message'));
+      const [mover] = movers.splice(0, 1);
+      await mover.reported(Math.max(2, mover.reports.length + 1));
       // Kill the mover at an arbitrary point of a move, while the other movers continue.
-      await mover.terminate();
+      await mover.kill();
       movers.push(await start());
       for (let read = 0; read < 20; read++) assert.is(placesIn(tango, one, other), 1);
     }
-    for (const mover of movers) await mover.terminate();
+    for (const mover of movers) await mover.kill();
     const to = tango.log.tailSync();
     assert.is(placesIn(tango, one, other), 1);
     const moved = await countMoves(tango, from, to);

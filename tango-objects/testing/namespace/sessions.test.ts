@@ -2,68 +2,51 @@
  * Tests the sessions that docs/guides/namespace.md describes, with threads that close, are killed or stall.
  */
 
-import { once } from 'node:events';
-import { extname } from 'node:path';
-import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { unblock } from '../../../shared-memory/testing/block.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
-import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
-import type { NamespaceWorkerConfig } from './namespace-worker.ts';
+import type { PeerScope } from '../processes/peer-worker.ts';
+import { heartbeats, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
-const WORKER = new URL(`./namespace-worker${extname(import.meta.url)}`, import.meta.url);
 const EPHEMERAL = { ephemeral: true };
 
-const sessions = suite('sessions');
 const logs = new OpenedLogs({ logBytes: 2 ** 20 });
-const workers: Worker[] = [];
+const sessions = logs.suite('sessions');
 
-sessions.after.each(async () => {
-  for (const worker of workers.splice(0)) await worker.terminate();
-  await logs.close();
-});
-
-/** Opens a namespace, and starts a thread that holds ephemeral nodes in it. */
-async function withHolder(what: NamespaceWorkerConfig['what'], options = {}) {
+/** Opens a namespace, and attaches a thread. */
+async function withThread(options?: OpenOptions) {
   const tango = await logs.open(options);
   const namespace = await tango.namespace('n');
   namespace.multiSync([{ create: '/members' }, { create: '/held' }]);
-  const worker = start(tango, what);
-  const session = (await messageOf(worker)) as number;
-  return { tango, namespace, worker, session };
+  return { tango, namespace, peer: await logs.attachThread(tango) };
 }
 
-/** Unblocks the stalled thread. Only one test stalls a thread. */
-const unblockSignal = new SharedArrayBuffer(4);
-
-function start(tango: Tango, what: NamespaceWorkerConfig['what']): Worker {
-  const order: NamespaceWorkerConfig = {
-    handle: tango.handle,
-    namespaces: ['n', 'n'],
-    what,
-    unblockSignal,
-  };
-  const worker = new Worker(WORKER, { workerData: order });
-  workers.push(worker);
-  return worker;
+/** Creates `/members/w…`, `/held/one` and `/held/two` as ephemeral nodes. Resolves to their session. */
+async function holdNodes({ tango }: PeerScope): Promise<number> {
+  const namespace = await tango.namespace('n');
+  namespace.createSync('/members/w', undefined, { ephemeral: true, sequential: true });
+  for (const name of ['one', 'two'])
+    namespace.createSync(`/held/${name}`, name, { ephemeral: true });
+  return namespace.session as number;
 }
 
-async function churner(tango: Tango): Promise<Worker> {
-  const worker = start(tango, 'churn');
-  await messageOf(worker);
-  return worker;
-}
-
-async function messageOf(worker: Worker): Promise<unknown> {
-  const [message] = await within(DEADLINE_MS, 'a message', once(worker, 'message'));
-  return message;
+/** Creates and deletes ephemeral nodes forever. */
+async function churn({ tango, report }: PeerScope): Promise<never> {
+  const namespace = await tango.namespace('n');
+  for (;;) {
+    const created = Array.from({ length: 10 }, (_, i) =>
+      namespace.create(i < 5 ? '/members/w' : '/held/w', 1, { ephemeral: true, sequential: true }),
+    );
+    report();
+    namespace.deleteSync((await Promise.all(created))[0]);
+  }
 }
 
 function held(namespace: TangoNamespace): string[] {
@@ -88,9 +71,8 @@ const GONE = ['deleted /held/one', 'deleted /held/two', 'deleted /members/w00000
 
 for (const end of ['close', 'kill'] as const) {
   sessions(`a session ends with its thread: ${end}`, async () => {
-    const { tango, namespace, worker, session } = await withHolder(
-      end === 'kill' ? 'hold' : 'close',
-    );
+    const { tango, namespace, peer } = await withThread();
+    const session = await peer.run(holdNodes);
     const tail = tango.log.tailSync();
     if (end === 'kill') {
       assert.equal(held(namespace), ALL);
@@ -99,10 +81,8 @@ for (const end of ['close', 'kill'] as const) {
     }
     const pendingEvents = eventsUntilMemberDeleted(namespace);
     // End the thread only now, because a watch does not report earlier changes.
-    if (end === 'kill') await worker.terminate();
-    else worker.postMessage('end');
-    const unblockSignal = await pendingEvents;
-    assert.equal(unblockSignal.slice(-3), GONE, 'in the order of paths, at one position');
+    await (end === 'kill' ? peer.kill() : peer.closeLog());
+    assert.equal((await pendingEvents).slice(-3), GONE, 'in the order of paths, at one position');
     assert.equal(namespace.children('/'), ['held', 'members'], 'and nothing else');
     assert.is(namespace.createSync('/members/w', 1, { sequential: true }), '/members/w0000000001');
     assert.ok(tango.log.tailSync() > tail);
@@ -118,16 +98,31 @@ function allSessions(namespace: TangoNamespace): number[] {
 sessions(
   'a session expires when its thread stalls, and the thread gets a new session',
   async () => {
-    const { namespace, worker, session } = await withHolder('stall', { sessionTimeoutMs: 200 });
-    const said = messageOf(worker);
-    assert.equal((await eventsUntilMemberDeleted(namespace)).slice(-3), GONE);
+    const { namespace, peer } = await withThread({ sessionTimeoutMs: 200 });
+    const unblockSignal = new SharedArrayBuffer(4);
+    const expired = eventsUntilMemberDeleted(namespace);
+    const session = await peer.run(holdNodes);
+    const said = peer.run(
+      async ({ tango, codeOf, blockUntilNotified }, signal, session) => {
+        const nodes = await tango.namespace('n');
+        blockUntilNotified(signal);
+        // This thread does not know yet that its session has expired.
+        const late = await codeOf(() => nodes.create('/held/late', 1, { ephemeral: true }));
+        const isThere = nodes.exists('/held/one') !== undefined;
+        const next = nodes.createSync('/members/w', 1, { ephemeral: true, sequential: true });
+        const owner = nodes.exists(next)?.ephemeralOwner;
+        return [late, isThere, owner === nodes.session && owner !== session];
+      },
+      unblockSignal,
+      session,
+    );
+    assert.equal((await expired).slice(-3), GONE);
     unblock(unblockSignal);
     assert.equal(allSessions(namespace), [session], 'remembered, to reject its later changes');
-    const { late, isThere, isNew } = (await said) as Record<string, unknown>;
-    assert.equal([late, isThere, isNew], ['ERR_SESSION_EXPIRED', false, true]);
+    assert.equal(await said, ['ERR_SESSION_EXPIRED', false, true]);
     assert.equal(held(namespace), ['w0000000001']);
     const pendingEvents = eventsUntilMemberDeleted(namespace);
-    worker.postMessage('end');
+    await peer.closeLog();
     await pendingEvents;
     assert.equal([...namespace.sessions()], [], 'forgotten with its thread');
   },
@@ -137,15 +132,14 @@ for (const link of LINKS) {
   sessions(
     `threads that are killed while they create ephemeral nodes leave none behind: ${link}`,
     async () => {
-      const { tango, namespace, worker } = await withHolder('churn', {
-        link,
-        logBytes: 16 * 2 ** 20,
-      });
+      const { tango, namespace, peer } = await withThread({ link, logBytes: 16 * 2 ** 20 });
       const mine = namespace.createSync('/held/mine', 1, EPHEMERAL);
-      const others = IS_LONG ? await Promise.all([churner(tango), churner(tango)]) : [];
-      for (const killed of [worker, ...others]) {
-        for (let i = 0; i < 5; i++) await messageOf(killed);
-        await killed.terminate();
+      const others = IS_LONG
+        ? [await logs.attachThread(tango), await logs.attachThread(tango)]
+        : [];
+      for (const killed of [peer, ...others].map((one) => one.start(churn))) {
+        await killed.reported(killed.reports.length + 5);
+        await killed.kill();
       }
       // Killed threads leave holes in the log, which other threads have to fill.
       const empty = async (): Promise<void> => {
@@ -164,13 +158,17 @@ for (const link of LINKS) {
 }
 
 sessions('a pending watch keeps its thread alive, and the thread exits afterwards', async () => {
-  const { namespace, worker } = await withHolder('watch');
-  const exited = once(worker, 'exit');
-  // Long enough for the worker to poll for its wake-up signal many times.
-  await new Promise((resolve) => setTimeout(resolve, 200));
-  assert.ok(worker.threadId > 0, 'it waits');
+  const { namespace, peer } = await withThread();
+  peer.start(async ({ tango, report, stopServing }) => {
+    const event = (await tango.namespace('n')).watch('/go').next();
+    stopServing();
+    // This timer does not keep the thread alive, so it fires only while the watch does.
+    setInterval(report, 10).unref();
+    await event;
+  });
+  await peer.reported(20);
   namespace.createSync('/go');
-  await within(DEADLINE_MS, 'it ends by itself', exited);
+  await within(DEADLINE_MS, 'it ends by itself', peer.exited);
 });
 
 sessions('an ended session stays ended in every view and at every position', async () => {
@@ -291,7 +289,7 @@ for (const link of LINKS) {
     const { session } = same;
     assert.ok(session);
     const beats = views.beats(place);
-    await new Promise((resolve) => setTimeout(resolve, 120));
+    await heartbeats(tango, 2);
     assert.is(views.beats(place), beats);
     const ended: string[] = [];
     for await (const { updates } of tango.changes({ from, to: await tango.sync() })) {

@@ -1,50 +1,41 @@
 /** Tests expiry while threads are killed, for maps in memory, on disk and over etcd, on both links. */
 
-import { once } from 'node:events';
-import { extname, join } from 'node:path';
-import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import type { Random } from '../../../actors/simulation/random.ts';
+import { ETCD_VERSION } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
-import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
-import { until, within } from '../../../shared-memory/testing/within.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import type { MapChange } from '../../base/change-types.ts';
-import { attach, type Tango } from '../../tango.ts';
+import { LOCATIONS, LogLocations } from '../contract/places.ts';
+import { moduleUrl } from '../processes/peer.ts';
+import type { PeerScope } from '../processes/peer-worker.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
 const KILLS = amount('KILLS', { short: 0, long: 2 });
-const WORKER = new URL(`./expiry-worker${extname(import.meta.url)}`, import.meta.url);
-const PLACES = ['in memory', 'on disk', ...(ETCD_VERSION === undefined ? [] : ['over etcd'])];
 
 const logs = new OpenedLogs({ logBytes: 2 ** 26, actorThreads: 1, link: 'direct' });
 const stress = logs.suite('expiry stress');
-const folder = temporaryDirectory();
-let etcd: EtcdCluster | undefined;
-let opened = 0;
+const places = new LogLocations();
 
-stress.after(async () => {
-  await etcd?.stop();
-});
+stress.after(() => places.close());
 
-/**
- * Opens one client on each link. Over etcd the clients have separate owners, as if they were in two
- * processes.
- */
-async function twoClients(place: string): Promise<Tango[]> {
-  const prefix = `log${++opened}`;
-  if (place === 'over etcd') {
-    etcd ??= await EtcdCluster.start();
-    const options = { etcd: { endpoints: etcd.endpoints, prefix } };
-    return [
-      await logs.openWithThreads(options),
-      await logs.openWithThreads({ ...options, link: 'mailbox' }),
-    ];
+/** Increments counters that expire after a few milliseconds, and reports once it has made 150 calls. */
+async function countExpiring({ tango, load, report }: PeerScope, urls: string[], seed: number) {
+  const { MAP_KINDS, openMap } = await load<typeof import('../support/map-kinds.ts')>(urls[0]);
+  const random = new (await load<{ Random: typeof Random }>(urls[1])).Random(seed);
+  const maps = await Promise.all(MAP_KINDS.map((kind) => openMap(tango, kind)));
+  for (let calls = 0; ; calls++) {
+    if (calls === 150) report();
+    const [map, key, ttlMs] = [random.pick(maps), random.below(8), 1 + random.below(40)];
+    await random.pick<() => unknown>([
+      () => map.update(key, (n = 0) => Number(n) + 1, { ttlMs }),
+      () => map.updateSync(key, (n = 0) => Number(n) + 1, { ttlMs }),
+      () => map.touch(key, ttlMs),
+      () => map.get(key),
+      () => [...map.range({ index: 'value' })],
+    ])();
   }
-  const tango = await logs.openWithThreads(
-    place === 'on disk' ? { directory: join(folder, prefix) } : {},
-  );
-  return [tango, logs.add(await attach(tango.handle, { link: 'mailbox' }))];
 }
 
 /** Checks that each count starts at 1, keeps its deadline unless it is touched, and expires exactly once. */
@@ -61,25 +52,21 @@ function checkWindows(changes: readonly MapChange[]): void {
   assert.equal([live.size, changes.length > 0], [0, true]);
 }
 
-for (const place of PLACES) {
+for (const place of LOCATIONS.filter((place) => place !== 'in a shared directory')) {
   inLongRun(stress)(
     `each entry expires once while threads are killed, ${place}, SEED=${SEED}`,
     async () => {
-      const clients = await twoClients(place);
+      const clients = await places.twoClients(logs, place);
       const maps = await Promise.all(
         clients.flatMap((one) => MAP_KINDS.map((kind) => openMap(one, kind))),
       );
-      const seats = clients.map(async ({ handle }, seat) => {
+      const seats = clients.map(async (client, seat) => {
         for (let i = 0; i < KILLS; i++) {
-          const workerData = {
-            handle,
-            link: ['direct', 'mailbox'][seat],
-            seed: 1000 * SEED + 2 * i + seat,
-          };
-          const worker = new Worker(WORKER, { workerData });
-          await within(60_000, 'its calls', once(worker, 'message')).finally(() =>
-            worker.terminate(),
-          );
+          const peer = await logs.attachThread(client, { link: seat === 0 ? 'direct' : 'mailbox' });
+          const urls = ['support/map-kinds', '../../actors/simulation/random'].map(moduleUrl);
+          peer.start(countExpiring, urls, 1000 * SEED + 2 * i + seat);
+          await peer.reported();
+          await peer.kill();
         }
       });
       await Promise.all(seats);
@@ -93,12 +80,12 @@ for (const place of PLACES) {
 
 if (ETCD_VERSION !== undefined) {
   inLongRun(stress)('reading an expired entry does not wait for etcd', async () => {
-    const [tango, other] = await twoClients('over etcd');
+    const [tango, other] = await places.twoClients(logs, 'over etcd');
     const [map, same] = [await openMap(tango, 'map'), await openMap(other, 'map')];
     await map.set('a', 1, { ttlMs: 3_600_000 });
     await other.sync();
     const { now } = Date;
-    etcd?.members[0].pause();
+    places.etcd?.members[0].pause();
     try {
       Date.now = () => now() + 3_600_000;
       assert.is(map.get('a'), undefined);
@@ -106,7 +93,7 @@ if (ETCD_VERSION !== undefined) {
       assert.equal([map.get('a'), map.size], [undefined, 1]);
     } finally {
       Date.now = now;
-      etcd?.members[0].resume();
+      places.etcd?.members[0].resume();
     }
     await until('the fastest clock has decided', () => !same.has('a'));
   });

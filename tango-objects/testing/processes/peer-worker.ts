@@ -17,7 +17,7 @@ export interface PeerScope {
   load<Module = unknown>(url: string): Promise<Module>;
   /** Adds a value to `Peer.reports`, even if the thread blocks afterwards. */
   report(value?: unknown): void;
-  /** Resolves to the code of the error that `call` throws, or to 'none'. */
+  /** Resolves to the code of the `TangoError` that `call` throws, or to 'none'. */
   codeOf(call: () => unknown): Promise<string>;
   /** Accepts no more calls, so that the peer exits once it has nothing else to do. */
   stopServing(): void;
@@ -47,11 +47,15 @@ const scope = {
   blockUntilNotified,
   load: (url) => import(url),
   report: (value) => send({ value }),
-  codeOf: (call) =>
-    (async () => call())().then(
-      () => 'none',
-      ({ code }) => code,
-    ),
+  codeOf: async (call) => {
+    try {
+      await call();
+      return 'none';
+    } catch (error) {
+      if (error instanceof library.TangoError) return error.code;
+      throw error;
+    }
+  },
   stopServing: () => void (parentPort ?? process).off('message', serve),
   blockOn: (path) => {
     for (writeFileSync(path, ''); existsSync(path); ) block(POLL_MS);

@@ -3,28 +3,22 @@
  * `LockHold`.
  */
 
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
-import { within } from '../../../shared-memory/testing/within.ts';
+import { codeOf, codeOfSync } from '../../../shared-memory/testing/fixtures.ts';
+import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import { ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
-import { OpenedLogs } from '../support/opened-logs.ts';
+import { moduleUrl, Peer } from '../processes/peer.ts';
+import { heartbeats, OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
 
 const TIMEOUT_MS = 20_000;
-const STOPPED_PROCESS = new URL(
-  `./stopped-process-worker${extname(import.meta.url)}`,
-  import.meta.url,
-);
 const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
 const expired = logs.suite('expired sessions');
 
@@ -44,11 +38,6 @@ async function expiryOf(tango: Tango): Promise<() => void> {
 async function opened(options = {}): Promise<{ tango: Tango; expire(): void }> {
   const tango = await logs.open(options);
   return { tango, expire: await expiryOf(tango) };
-}
-
-async function waitForHeartbeats(tango: Tango): Promise<void> {
-  await new Promise((resolve) => setTimeout(resolve, 120));
-  await tango.sync();
 }
 
 expired('the next change of any kind is rejected, exactly once', async () => {
@@ -176,7 +165,10 @@ expired('a late rejection for one loss does not count as the report of the next 
   await first.acquire();
   const earlier = codeOf(() => map.set('a', 1));
   expire();
-  assert.throws(() => map.setSync('b', 1), /locks and ephemeral nodes are lost/);
+  assert.is(
+    codeOfSync(() => map.setSync('b', 1)),
+    'ERR_SESSION_EXPIRED',
+  );
   const hold = second.tryAcquireSync();
   expire();
   assert.is(hold?.isHeld, false);
@@ -213,11 +205,9 @@ expired(
     assert.is(await codeOf(() => two.acquire()), 'ERR_SESSION_EXPIRED');
     const hold = await two.acquire();
     nodes.createSync('/f', 1, { ephemeral: true });
-    const free = async (): Promise<void> => {
-      while (seen.holder !== undefined) await waitForHeartbeats(other);
-    };
-    await within(TIMEOUT_MS, 'others say in the log what has ended', free());
-    await waitForHeartbeats(tango);
+    await until('others say in the log what has ended', () => seen.holder === undefined);
+    await heartbeats(tango, 2);
+    await tango.sync();
     assert.ok(hold.isHeld);
     assert.equal(nodes.children('/'), ['f']);
   },
@@ -235,7 +225,8 @@ expired('a lock request from a session that has just ended is retried', async ()
     let hold = await way();
     // The old request blocks the lock until some thread logs the end of the first session.
     while (hold === undefined) hold = await way();
-    await waitForHeartbeats(client);
+    await heartbeats(client, 2);
+    await client.sync();
     assert.ok(hold.isHeld);
     await hold.release();
   }
@@ -288,25 +279,24 @@ expired(
 );
 
 inLongRun(expired)('a process that is suspended as a whole loses no locks', async () => {
-  const child = spawn(process.execPath, [fileURLToPath(STOPPED_PROCESS)], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  });
-  const nextLine = async (): Promise<string> => {
-    const [data] = await within(TIMEOUT_MS, 'a word', once(child.stdout, 'data'));
-    return String(data).trim();
-  };
-  try {
-    assert.is(await nextLine(), 'held by 1');
-    child.kill('SIGSTOP');
-    await new Promise((resolve) => setTimeout(resolve, 1500));
-    child.kill('SIGCONT');
-    // Give the other threads enough time to detect a stall.
-    await new Promise((resolve) => setTimeout(resolve, 300));
-    child.stdin.write('go on');
-    assert.is(await nextLine(), 'held by 1');
-  } finally {
-    child.kill('SIGKILL');
-  }
+  const peer = await logs.addPeer(Peer.inProcess()).open({ sessionTimeoutMs: 1000 });
+  await peer.run(async ({ tango, load }, url) => {
+    const thread = await (await load<{ Peer: typeof Peer }>(url)).Peer.inThread().attach(
+      tango.handle,
+    );
+    await thread.run(async ({ tango }) => void (await (await tango.lock('l')).acquire()));
+    await (await tango.lock('own')).acquire();
+  }, moduleUrl('processes/peer'));
+  await peer.stop();
+  // The suspension must outlast the session timeout. A longer suspension has the same effect.
+  await sleep(1500);
+  peer.resume();
+  const token = await peer.run(async ({ tango, load }, url) => {
+    // With each heartbeat, a thread checks the other threads for stalls.
+    await (await load<{ heartbeats: typeof heartbeats }>(url)).heartbeats(tango, 3);
+    return (await tango.lock('l')).holder?.token;
+  }, moduleUrl('support/opened-logs'));
+  assert.is(token, 1);
 });
 
 expired.run();

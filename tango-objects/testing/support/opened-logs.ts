@@ -7,6 +7,7 @@ import type { Views } from '../../../runtime/objects/views.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { LINKS, openLight } from '../../../runtime/testing/in-thread-log.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import { attach, open, Tango } from '../../tango.ts';
 import { Peer } from '../processes/peer.ts';
 import { withCaseFilter } from './case-filter.ts';
@@ -97,4 +98,17 @@ export function forgetVerdicts(tango: Tango): void {
 /** Returns a client's internal `Views`. */
 export function viewsOf(tango: Tango): Views {
   return (tango as unknown as { world: Views }).world;
+}
+
+/** Waits for `count` heartbeats of a client that has a session. */
+export async function heartbeats(tango: Tango, count: number): Promise<void> {
+  const { memory, incarnation } = viewsOf(tango).client;
+  const threads = Array.from({ length: memory.threads.count }, (_, thread) => thread);
+  const own = threads.find(
+    (thread) => memory.threads.incarnation(thread) === incarnation,
+  ) as number;
+  for (let i = 0; i < count; i++) {
+    const seen = memory.views.beats(own);
+    await until('a heartbeat', () => memory.views.beats(own) !== seen);
+  }
 }
