@@ -8,14 +8,12 @@ import { readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import { heapBytes } from '../support/heap-bytes.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { asyncCalls, type Calls } from './async-calls.ts';
 
 const CALLS_MAX = 20_000;
-
-const POLL_MS = 20;
-const POLLS_MAX = 500;
 
 const logs = new OpenedLogs({ logBytes: 2 ** 25 });
 const calls = logs.suite('async calls');
@@ -78,13 +76,13 @@ inLongRun(calls)('async calls do not retain the async context of their callers',
     }
   }
   // One-shot timers retain their context until they fire.
-  for (let poll = 0; poll < POLLS_MAX && retained.size > 0; poll++) {
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  const left = (): string[] => {
     heapBytes();
-    for (const [name, context] of retained)
-      if (context.deref() === undefined) retained.delete(name);
-  }
-  assert.equal([...retained.keys()], []);
+    return [...retained].flatMap(([name, context]) => (context.deref() === undefined ? [] : name));
+  };
+  await until('the contexts are collected', () => left().length === 0).catch(() =>
+    assert.equal(left(), []),
+  );
 });
 
 /** The calls of these classes are never part of a transaction, or have their own tests (`Tango`). */

@@ -7,7 +7,12 @@ import type { MapOptions } from '../../map/map-options.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
-const logs = new OpenedLogs({ logBytes: 4 * 1024 * 1024, attachMax: 8, link: 'direct' });
+const logs = new OpenedLogs({
+  logBytes: 4 * 1024 * 1024,
+  attachMax: 8,
+  link: 'direct',
+  compaction: false,
+});
 const input = logs.suite('bad input');
 
 /** The word that the error message must contain, and a call with an invalid argument. */

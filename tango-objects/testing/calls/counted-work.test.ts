@@ -3,6 +3,8 @@ import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { EntryLoader } from '../../../runtime/objects/records/entry-loader.ts';
 import { ValueDecoder } from '../../../runtime/objects/values/value-decoder.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOfSync } from '../../../shared-memory/testing/fixtures.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
@@ -39,7 +41,7 @@ async function workOf(call: () => unknown): Promise<Work> {
   }
 }
 
-/** Asserts that the cost is the same, within a few entries, with much more unrelated data. */
+/** Asserts that the cost is the same, within a few entries, with much more other data. */
 function expectSame(few: Work, many: Work): void {
   const text = `${JSON.stringify(few)}, with many neighbours ${JSON.stringify(many)}`;
   assert.ok(few.decoded > 0, text);
@@ -211,17 +213,10 @@ work(
       CountingObject.count - before < OBJECTS / 2,
       `${CountingObject.count - before} at once`,
     );
-    const end = Date.now() + 10_000;
-    for (;;) {
-      try {
-        assert.type(same[OBJECTS - 1].value, 'number');
-      } catch (error) {
-        assert.is((error as { code?: string }).code, 'ERR_CORRUPT');
-        break;
-      }
-      assert.ok(Date.now() < end, 'the diverged view reports an error');
-      await new Promise((resolve) => setTimeout(resolve, 1));
-    }
+    await until(
+      'the diverged view fails',
+      () => codeOfSync(() => same[OBJECTS - 1].value) === 'ERR_CORRUPT',
+    );
     assert.is(same[0].value, 1, 'the other objects still work');
   },
 );

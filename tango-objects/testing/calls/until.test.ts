@@ -78,7 +78,8 @@ until('many waits and appends can share a signal without a listener warning', as
   const waits = Array.from({ length: 20 }, (_, i) =>
     codeOf(() => tango.until(() => map.get(i), { signal })),
   );
-  await new Promise((resolve) => setTimeout(resolve, 1));
+  // Node emits a warning in the next tick.
+  await new Promise(setImmediate);
   stop.abort();
   assert.equal(new Set(await Promise.all(waits)), new Set(['ERR_ABORTED']));
   process.off('warning', warned);

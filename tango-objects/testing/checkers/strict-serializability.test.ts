@@ -171,7 +171,7 @@ strict('finds G0-realtime, G1c-realtime and G2-item-realtime', () => {
   assert.is(kindsOf(skew), 'realtime rw rw');
 });
 
-strict('follows real-time order through an unrelated transaction', () => {
+strict('follows real-time order through a transaction on other keys', () => {
   accepts(at(0, 10, 'x+1'), at(11, 20, 'z='), at(9, 30, 'x='));
   assert.equal(typesOf(at(0, 10, 'x+1'), at(11, 20, 'z='), at(21, 30, 'x=')), [
     'G-single-realtime',

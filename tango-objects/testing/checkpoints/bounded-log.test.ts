@@ -12,11 +12,12 @@ import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { Checkpointer } from '../../../runtime/objects/checkpoints/checkpointer.ts';
 import { IdlePlayback } from '../../../runtime/objects/playback/idle-playback.ts';
 import { IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
+import { countCalls } from '../support/call-counts.ts';
 import { LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const logs = new OpenedLogs();
@@ -305,12 +306,7 @@ bounded(
     const tango = await logs.open({ logBytes: MIB, compaction: false, link: 'direct' });
     const map: Values = await tango.map('m');
     const tail = tango.log.tailSync();
-    try {
-      await map.set(0, new Uint8Array(1.5e6));
-      assert.unreachable();
-    } catch (error) {
-      checkFull(error);
-    }
+    checkFull(await errorOf(map.set(0, new Uint8Array(1.5e6))));
     assert.is(tango.log.tailSync(), tail);
   },
 );
@@ -371,22 +367,16 @@ inLongRun(bounded)(
     const one = await logs.open({ logBytes: 4 * MIB, link: 'direct' });
     const other = await logs.attach(one);
     const maps = [await one.map<number, number>('a'), await other.map<number, number>('b')];
-    const { free } = LogSpace.prototype;
     // While a thread compacts, each of its changes checks the space. How long that lasts depends on the load.
     const isCompacting = () => [one, other].some((tango) => viewsOf(tango).compaction.isBusy);
-    let [checks, changes] = [0, 0];
-    LogSpace.prototype.free = function (...args) {
-      if (!isCompacting()) checks++;
-      return free.apply(this, args);
-    };
-    try {
+    let changes = 0;
+    const change = async (): Promise<void> => {
       for (let i = 0; i < 80_000; i++) {
         if (!isCompacting()) changes++;
         await maps[i % 2].set(i % 10, i);
       }
-    } finally {
-      LogSpace.prototype.free = free;
-    }
+    };
+    const checks = await countCalls(LogSpace.prototype, 'free', change, () => !isCompacting());
     assert.ok(one.stats().log.units[0].watermark > 40_000, 'the log is trimmed again and again');
     assert.ok(checks < changes / 10, `free space checks: ${checks}, changes: ${changes}`);
   },
@@ -416,24 +406,16 @@ inLongRun(bounded)('attempts no checkpoint while a snapshot prevents trimming', 
   const one = await logs.open({ logBytes: 16 * MIB, link: 'direct' });
   const other = await logs.attach(one);
   const [map, counter] = [await one.map<number, string>('m'), await other.counter('c')];
-  const { tryWrite } = Checkpointer.prototype;
-  let tries = 0;
-  Checkpointer.prototype.tryWrite = function (...args) {
-    tries++;
-    return tryWrite.apply(this, args);
-  };
   const freePart = (): number => {
     const { chunks, freeChunks } = one.stats().log.units[0];
     return freeChunks / chunks;
   };
-  try {
+  const tries = await countCalls(Checkpointer.prototype, 'tryWrite', () =>
     other.transactSync(() => {
       assert.is(counter.value, 0);
       for (let i = 0; freePart() > 0.51; i++) map.setSync(i % 10, 'x'.repeat(200));
-    });
-  } finally {
-    Checkpointer.prototype.tryWrite = tryWrite;
-  }
+    }),
+  );
   assert.is(tries, 0);
   for (let i = 0; i < 1000; i++) await map.set(i % 10, 'x'.repeat(200));
   await until('a checkpoint', () => one.stats().all.checkpoints > 0);

@@ -1,9 +1,10 @@
 import * as assert from 'uvu/assert';
 import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
-import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { Tango } from '../../tango.ts';
+import { Lines } from '../support/lines.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
+import { inFeed, inHistory, onNewClient } from '../support/readers.ts';
 import {
   attachScripted,
   commitOf,
@@ -37,34 +38,12 @@ async function setUp(options: OpenOptions = {}): Promise<Fixture> {
   return { tango, keeper, writer, eager: () => b.value };
 }
 
-/** Resolves to the value of object b on a new client without cached verdicts. */
-async function onNewClient(tango: Tango, names: readonly string[] = []): Promise<number> {
-  forgetVerdicts(tango);
-  const other = await logs.attach(tango);
-  for (const name of names) await other.counter(name);
-  return (await other.counter('b')).value;
-}
-
-async function inHistory(tango: Tango, position = tango.log.tailSync()): Promise<number> {
-  forgetVerdicts(tango);
-  return (await (await tango.at(position)).counter('b')).value;
-}
-
-async function inFeed(tango: Tango, from: number): Promise<number> {
-  forgetVerdicts(tango);
-  let sum = 0;
-  for await (const { updates } of tango.changes({ from, to: tango.log.tailSync() })) {
-    for (const { object, operation } of updates) if (object === 'b') sum += operation as number;
-  }
-  return sum;
-}
-
 /** Asserts that every kind of reader finds the same sum in object b. */
 async function assertAllAgree(expected: number, { tango, eager }: Fixture): Promise<void> {
   forgetVerdicts(tango);
   assert.is(eager(), expected, 'a thread that has played all of it');
-  assert.is(await onNewClient(tango, ['a']), expected, 'one that begins now');
-  assert.is(await onNewClient(tango), expected, 'one that hosts b alone');
+  assert.is(await onNewClient(logs, tango, ['a']), expected, 'one that begins now');
+  assert.is(await onNewClient(logs, tango), expected, 'one that hosts b alone');
   assert.is(await inHistory(tango), expected, 'history');
 }
 
@@ -434,44 +413,20 @@ rules(
   },
 );
 
-class Journal extends TangoObject<string> {
-  #lines: string[] = [];
-
-  get text(): string {
-    return this.query(() => this.#lines.join(' '));
-  }
-
-  add(line: string): Promise<void> {
-    return this.update(line);
-  }
-
-  protected apply(line: string): void {
-    this.#lines.push(line);
-  }
-
-  protected checkpoint(): unknown {
-    return this.#lines;
-  }
-
-  protected restore(state: unknown): void {
-    this.#lines = state as string[];
-  }
-}
-
 rules('a partly played view is reset before it restores a complete recorded history', async () => {
   const { tango, keeper } = await setUp();
   const other = await logs.attach(tango);
-  const journal = await tango.object(Journal, 'j');
-  const lagging = await other.object(Journal, 'j');
-  await journal.add('a');
-  assert.is(lagging.text, 'a');
-  await journal.add('b');
+  const list = await tango.object(Lines, 'j');
+  const lagging = await other.object(Lines, 'j');
+  await list.add('a');
+  assert.is(lagging.lines.length, 1);
+  await list.add('b');
   // The keeper does not know the object's class.
   await keeper.forget(await keeper.checkpoint());
-  await journal.add('c');
-  assert.is(lagging.text, 'a b c');
+  await list.add('c');
+  assert.match(lagging.lines.join(), /^\d+:a,\d+:b,\d+:c$/);
   await keeper.forget(await keeper.checkpoint());
-  assert.is(lagging.text, 'a b c');
+  assert.match(lagging.lines.join(), /^\d+:a,\d+:b,\d+:c$/);
 });
 
 rules(

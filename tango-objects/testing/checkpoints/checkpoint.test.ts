@@ -4,13 +4,11 @@
  */
 
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../common/tango-error.ts';
-import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
+import { Lines } from '../support/lines.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
 const KIB = 1024;
@@ -121,52 +119,27 @@ checkpoints(
   },
 );
 
-class Journal extends TangoObject<string> {
-  #lines: string[] = [];
-
-  get lines(): readonly string[] {
-    return this.query(() => this.#lines);
-  }
-
-  write1(line: string): Promise<number> {
-    return this.update(line);
-  }
-
-  protected apply(line: string, { position }: ApplyContext): number {
-    if (line === 'fail') throw new Error('apply has failed');
-    return this.#lines.push(`${position}:${line}`);
-  }
-
-  protected checkpoint(): unknown {
-    return this.#lines;
-  }
-
-  protected restore(state: unknown): void {
-    this.#lines = state as string[];
-  }
-}
-
 checkpoints('a checkpoint preserves objects whose class is not known to its writer', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
-  const journal = await other.object(Journal, 'j');
-  await journal.write1('a');
-  await journal.write1('b');
+  const list = await other.object(Lines, 'j');
+  await list.add('a');
+  await list.add('b');
   await compact(tango);
-  await journal.write1('c');
+  await list.add('c');
   // The second checkpoint carries the copied changes forward and adds the newer changes.
   await compact(tango);
-  await journal.write1('d');
+  await list.add('d');
   const third = await logs.attach(tango);
-  const again = await third.object(Journal, 'j');
-  assert.equal(again.lines, journal.lines);
+  const again = await third.object(Lines, 'j');
+  assert.equal(again.lines, list.lines);
   assert.is(again.lines.length, 4);
   await compact(other);
   const fourth = await logs.attach(tango);
-  assert.equal((await fourth.object(Journal, 'j')).lines, journal.lines);
+  assert.equal((await fourth.object(Lines, 'j')).lines, list.lines);
 });
 
-class Silent extends Journal {
+class Silent extends Lines {
   protected override checkpoint(): unknown {
     throw new Error('it has no state');
   }
@@ -177,9 +150,9 @@ checkpoints(
   async () => {
     const tango = await logs.open();
     const silent = await tango.object(Silent, 's');
-    await silent.write1('a');
+    await silent.add('a');
     await compact(tango);
-    await silent.write1('b');
+    await silent.add('b');
     await compact(tango);
     const other = await logs.attach(tango);
     assert.equal((await other.object(Silent, 's')).lines, silent.lines);
@@ -189,14 +162,14 @@ checkpoints(
 
 checkpoints('a failed view does not corrupt a checkpoint', async () => {
   const tango = await logs.open();
-  const journal = await tango.object(Journal, 'j');
-  await journal.write1('a');
-  assert.is(await codeOf(() => journal.write1('fail')), 'ERR_CORRUPT');
+  const list = await tango.object(Lines, 'j');
+  await list.add('a');
+  assert.is(await codeOf(() => list.add('fail')), 'ERR_CORRUPT');
   const counter = await tango.counter('c');
   counter.addSync(1);
   await compact(tango);
   const other = await logs.attach(tango);
-  const same = await other.object(Journal, 'j');
+  const same = await other.object(Lines, 'j');
   assert.is(await codeOf(() => same.lines), 'ERR_CORRUPT', 'it fails there like here');
   assert.is((await other.counter('c')).value, 1, 'the other objects still work');
 });
@@ -236,15 +209,9 @@ checkpoints(
     await dice.roll();
     assert.is.not(dice.value, same.value, 'every view rolls for itself');
     const covered = await tango.checkpoint();
-    try {
-      void same.value;
-      assert.unreachable();
-    } catch (error) {
-      assert.instance(error, TangoError);
-      const { code, object, position, message } = error as TangoError;
-      assert.equal([code, object, position], ['ERR_CORRUPT', 'dice', covered]);
-      assert.match(message, /thread=\d+/);
-    }
+    const { code, object, position, message } = await errorOf(() => same.value);
+    assert.equal([code, object, position], ['ERR_CORRUPT', 'dice', covered]);
+    assert.match(message, /thread=\d+/);
     assert.type(dice.value, 'number', 'the other view still works');
   },
 );
@@ -282,43 +249,6 @@ checkpoints('changes that do not fit in an entry are split and applied atomicall
   await compact(tango);
   const third = await logs.attach(tango);
   assert.equal([...(await third.map('m'))], [...map]);
-});
-
-function rotate(map: TangoMap<number, string>, key: number): void {
-  map.setSync(key, `${map.get(key)}`.slice(-50) + 'w'.repeat(200));
-}
-
-inLongRun(checkpoints)(
-  'a store with bounded state runs indefinitely in a bounded log',
-  async () => {
-    const tango = await logs.open({ logBytes: 256 * KIB, entryBytesMax: 4096, compaction: true });
-    const other = await logs.attach(tango);
-    const map = await tango.map<number, string>('m');
-    const same = await other.map<number, string>('m');
-    const value = 'v'.repeat(200);
-    // Write a few times the log's capacity, or ten times in a long run.
-    for (let i = 0; i < (IS_LONG ? 12_000 : 5000); i++) {
-      if (i % 3 === 0) void map.set(i % 50, value + i);
-      else if (i % 3 === 1) await other.transact(() => rotate(same, i % 50));
-      else await map.set(i % 50, value + i);
-    }
-    assert.is(map.size, 50);
-    assert.equal([...same], [...map]);
-    assert.ok(tango.stats().all.checkpoints > 3, 'checkpoints were taken');
-    const third = await logs.attach(tango);
-    assert.equal([...(await third.map('m'))], [...map]);
-  },
-);
-
-checkpoints('a log that is full of state rejects changes with ERR_LOG_FULL', async () => {
-  const tango = await logs.open({ logBytes: 256 * KIB, entryBytesMax: 4096, compaction: true });
-  const map = await tango.map<number, string>('m');
-  const fill = async (): Promise<void> => {
-    for (let i = 0; ; i++) await map.set(i, 'x'.repeat(2000));
-  };
-  assert.is(await codeOf(fill), 'ERR_LOG_FULL');
-  const held = map.size;
-  assert.ok(held > 20, `${held} values`);
 });
 
 async function late(map: TangoMap<string, number>): Promise<void> {

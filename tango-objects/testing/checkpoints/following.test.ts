@@ -6,13 +6,13 @@
 import * as assert from 'uvu/assert';
 import { IdlePlayback } from '../../../runtime/objects/playback/idle-playback.ts';
 import { EntryReader } from '../../../shared-memory/entry-reader.ts';
-import { SequencerMemory } from '../../../shared-memory/sequencer-memory.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
-import { AdvisoryLock, ViewTable } from '../../../shared-memory/view-table.ts';
+import { ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
-import { OpenedLogs } from '../support/opened-logs.ts';
+import { countCalls, idlePolls } from '../support/call-counts.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
 const ENTRIES = 500;
@@ -24,52 +24,18 @@ const logs = new OpenedLogs({ logBytes: 16 * MIB, link: 'direct' });
 const following = logs.suite('following');
 
 /** Resolves to the number of entry lookups while `body` runs. */
-async function countLookups(body: () => unknown): Promise<number> {
-  const { find } = EntryReader.prototype;
-  let count = 0;
-  EntryReader.prototype.find = function (...args) {
-    count++;
-    return find.apply(this, args);
-  };
-  try {
-    await body();
-  } finally {
-    EntryReader.prototype.find = find;
-  }
-  return count;
+function countLookups(body: () => unknown): Promise<number> {
+  return countCalls(EntryReader.prototype, 'find', body);
 }
 
 /** Resolves to the number of times that a thread offers states to another thread while `body` runs. */
-async function countOfferedStates(body: () => unknown): Promise<number> {
-  const { offer } = ViewTable.prototype;
-  let given = 0;
-  ViewTable.prototype.offer = function (thread, mark, position) {
-    if (position >= 0) given++;
-    offer.call(this, thread, mark, position);
-  };
-  try {
-    await body();
-  } finally {
-    ViewTable.prototype.offer = offer;
-  }
-  return given;
-}
-
-/** Resolves to the number of checkpoints started while `body` runs. */
-async function checkpointsOf(body: () => unknown): Promise<number> {
-  const { tryLock } = ViewTable.prototype;
-  let taken = 0;
-  ViewTable.prototype.tryLock = function (right, ...rest) {
-    const isTaken = tryLock.call(this, right, ...rest);
-    if (isTaken && right === AdvisoryLock.CHECKPOINT) taken++;
-    return isTaken;
-  };
-  try {
-    await body();
-  } finally {
-    ViewTable.prototype.tryLock = tryLock;
-  }
-  return taken;
+function countOfferedStates(body: () => unknown): Promise<number> {
+  return countCalls(
+    ViewTable.prototype,
+    'offer',
+    body,
+    (_thread, _mark, position: number) => position >= 0,
+  );
 }
 
 async function openTwo(): Promise<[Tango, Tango]> {
@@ -204,9 +170,6 @@ following('a thread that is never idle still publishes its statistics', async ()
   assert.is(same.get('y'), MANY / 4 - 1);
 });
 
-/** Waits for many times the longest polling interval. */
-const waitManyPolls = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 400));
-
 for (const where of ['in memory', 'on disk']) {
   following(
     `${where}, a checkpoint is written after 4 MiB of changes, and not before`,
@@ -216,12 +179,13 @@ for (const where of ['in memory', 'on disk']) {
         ? logs.openOnDisk('later', options)
         : logs.openWithThreads({ ...options, directory: undefined, durability: undefined }));
       const map = await one.map('m');
-      const setting = (mebibytes: number) => async () => {
+      const checkpointsAfter = async (mebibytes: number): Promise<number> => {
         for (let i = 0; i < 256 * mebibytes; i++) map.setSync('x', new Uint8Array(4000));
-        await waitManyPolls();
+        await idlePolls(one, 3);
+        await until('no checkpoint is being written', () => !viewsOf(one).compaction.isBusy);
+        return one.stats().thread.checkpoints;
       };
-      assert.is(await checkpointsOf(setting(3)), 0);
-      assert.is(await checkpointsOf(setting(2)), 1);
+      assert.equal([await checkpointsAfter(3), await checkpointsAfter(2)], [0, 1]);
     },
   );
 }
@@ -229,41 +193,30 @@ for (const where of ['in memory', 'on disk']) {
 inLongRun(following)('a thread stops polling after the owner closes the log', async () => {
   const [one, other] = await openTwo();
   await other.map('m');
+  const clock = await logs.open();
+  await clock.map('m');
   await one.close();
-  await waitManyPolls();
-  assert.is(await codeOf(() => other.sync()), 'ERR_CLOSED');
-  let countLookups = 0;
-  const { tail } = SequencerMemory.prototype;
-  SequencerMemory.prototype.tail = function () {
-    countLookups++;
-    return tail.call(this);
-  };
-  try {
-    await waitManyPolls();
-  } finally {
-    SequencerMemory.prototype.tail = tail;
-  }
-  assert.is(countLookups, 0);
+  await until(
+    'the close is noticed',
+    async () => (await codeOf(() => other.sync())) === 'ERR_CLOSED',
+  );
+  await idlePolls(clock, 2);
+  assert.is(await countCalls(viewsOf(other), 'maintain', () => idlePolls(clock, 3)), 0);
 });
 
 following('a view that fails to catch up is not retried in a tight loop', async () => {
-  let tries = 0;
+  let [tries, polls] = [0, 0];
   const sync = async (): Promise<void> => {
     tries++;
     throw new Error('a part of the log is missing');
   };
-  const client = { tail: () => 1_000_000 };
-  const follower = new IdlePlayback(client, {
-    position: 0,
-    isOpening: false,
-    sync,
-    maintain: () => {},
-  });
-  follower.begin();
-  await until('the first attempt', () => tries > 0);
-  await waitManyPolls();
-  follower.end();
-  assert.ok(tries < 5, `tries: ${tries}`);
+  const views = { position: 0, isOpening: false, sync, maintain: () => {} };
+  const failing = new IdlePlayback({ tail: () => 1_000_000 }, views);
+  const healthy = new IdlePlayback({ tail: () => 0 }, { ...views, maintain: () => void polls++ });
+  for (const playback of [failing, healthy]) playback.begin();
+  await until('four polls', () => polls >= 4);
+  for (const playback of [failing, healthy]) playback.end();
+  assert.is(tries, 1);
 });
 
 following.run();

@@ -2,7 +2,6 @@
 
 import { once } from 'node:events';
 import { extname } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
@@ -11,6 +10,7 @@ import { allocateTable, SharedTable } from '../../../shared-memory/shared-table.
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
+import { idlePolls } from '../support/call-counts.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { NumberTable } from './number-table.ts';
 import type { TableWorkerData } from './shared-tables-worker.ts';
@@ -234,7 +234,7 @@ tables('writes no early checkpoint if the history needs the space', async () => 
   const numbers = await numbersOf(tango);
   await add(numbers, 0, COUNT);
   numbers.all();
-  await sleep(500);
+  await idlePolls(tango, 4);
   assert.is(numbers.table.length, 0);
 });
 

@@ -11,6 +11,7 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
+import { countCalls } from '../support/call-counts.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
 const logs = new OpenedLogs();
@@ -40,22 +41,6 @@ async function nextMilliseconds(): Promise<void> {
   await until('the entries have expired', () => Date.now() > due);
 }
 
-/** Resolves to the number of times that the data size is measured while `body` runs. */
-async function measurementsIn(body: () => Promise<void>): Promise<number> {
-  const { measure } = Checkpointer.prototype;
-  let count = 0;
-  Checkpointer.prototype.measure = function (...args) {
-    count++;
-    return measure.apply(this, args);
-  };
-  try {
-    await body();
-  } finally {
-    Checkpointer.prototype.measure = measure;
-  }
-  return count;
-}
-
 sizeLimit(
   'the error names the option and has consistent sizes, and repeated rejections do not remeasure',
   async () => {
@@ -70,7 +55,7 @@ sizeLimit(
     assert.ok(needed > free && needed < 1100);
     assert.ok(count * 1000 > 0.95 * max && count * 1000 < max, `${count} values`);
     const tail = tango.log.tailSync();
-    const measurements = await measurementsIn(async () => {
+    const measurements = await countCalls(Checkpointer.prototype, 'measure', async () => {
       for (let i = 0; i < 100; i++)
         assert.is(await codeOf(() => map.set(-1, VALUE)), 'ERR_LOG_FULL');
     });

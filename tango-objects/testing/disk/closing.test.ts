@@ -10,6 +10,7 @@ import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { sleep, until } from '../../../shared-memory/testing/within.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { attach, open, type Tango } from '../../tango.ts';
+import { idlePolls } from '../support/call-counts.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const CHANGES = 100;
@@ -71,7 +72,7 @@ for (const timeoutMs of [0, undefined]) {
     const release = await blockWrites(tango);
     const drained = jobs.drain({ timeoutMs }).then(() => 'drained');
     if (timeoutMs === undefined) finish?.();
-    const first = await Promise.race([drained, sleep(200).then(() => 'waiting')]);
+    const first = await Promise.race([drained, idlePolls(tango, 2).then(() => 'waiting')]);
     release();
     await drained;
     finish?.();
@@ -165,7 +166,8 @@ closing('close() of an attached thread waits until its changes are durable', asy
   const tail = other.log.tailSync();
   const { sequencer } = new LogMemory(tango.handle.buffers);
   const markAtClose = other.close().then(() => sequencer.durableMark());
-  await sleep(50);
+  await tango.map('orders');
+  await idlePolls(tango, 1);
   release();
   assert.ok((await markAtClose) >= tail, 'the changes are durable');
 });

@@ -66,7 +66,7 @@ const OBJECTS: readonly [open: (tango: Tango, name: string) => Promise<object>, 
   ];
 
 const commitObjects = suite("objects opened with 'commit'");
-const logs = new OpenedLogs({ logBytes: 2 ** 22, entryBytesMax: 4096 });
+const logs = new OpenedLogs({ logBytes: 2 ** 22, entryBytesMax: 4096, compaction: false });
 
 commitObjects.after(() => logs.close());
 

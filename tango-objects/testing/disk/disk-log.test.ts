@@ -137,17 +137,6 @@ for (const isSync of [true, false]) {
   });
 }
 
-inLongRun(diskLog)('rejects a trim of entries that objects need', async () => {
-  const tango = await openStoreLog();
-  const map = await tango.map<string, number>('numbers');
-  await map.set('one', 1);
-  const code = await codeOf(() => tango.log.trimPrefixSync(tango.log.tailSync()));
-  assert.is(code, 'ERR_UNSUPPORTED');
-  await tango.close();
-  const again = await (await openStoreLog()).map<string, number>('numbers');
-  assert.is(again.get('one'), 1);
-});
-
 inLongRun(diskLog)('continues when the journal thread dies while callers wait for it', async () => {
   const tango = await openStoreLog();
   const map = await tango.map<number, number>('numbers');

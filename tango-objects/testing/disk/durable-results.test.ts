@@ -7,8 +7,9 @@ import { LogMemory } from '../../../actors/log-memory.ts';
 import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
-import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
+import { idlePolls } from '../support/call-counts.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
@@ -172,7 +173,7 @@ durableResults(
         export: tango.export()[Symbol.asyncIterator]().next(),
         backup: tango.backup(join(directory, 'leaving-copy')),
       }).map(([name, call]) => call.then(() => ended.push(name)));
-      await sleep(200);
+      await idlePolls(tango, 2);
       assert.equal(ended, [], 'nothing leaves the process before it is on disk');
       return calls;
     });

@@ -5,11 +5,11 @@
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { extname, join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
 const fullDisk = suite('full disk');
@@ -148,7 +148,7 @@ fullDisk('shrinks the file of an idle log after forget()', async () => {
   const tango = await logs.openWithThreads({ directory: store });
   const map = await tango.map<number, string>('m');
   await tango.forget(await tango.checkpoint());
-  while (size() > before / 2) await setTimeout(20);
+  await until('the file has shrunk', () => size() <= before / 2);
   assert.is(tango.stats().disk?.fileBytes, size());
   for (let key = 0; key < 800; key++) assert.is(map.get(key), '9'.repeat(4000));
   await map.set(-1, 'after');

@@ -1,7 +1,7 @@
 /** Tests stores and tools on a disk that rejects every write, or the creation of every file and folder. */
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
@@ -78,7 +78,7 @@ function setLimits(...limits: ('no-writes' | 'no-files')[]): void {
 }
 
 function newDirectory(): string {
-  const disk = join(mkdtempSync(join(root, 'run-')), 'disk');
+  const disk = join(temporaryDirectory(), 'disk');
   mkdirSync(disk);
   return join(disk, 'store');
 }
@@ -197,7 +197,7 @@ for (const processes of [false, true]) {
 
 test('the tools read a store on a full disk, and create no store there', async () => {
   const directory = await created('kill');
-  const other = mkdtempSync(join(root, 'other-'));
+  const other = temporaryDirectory();
   const exported = join(other, 'export.jsonl');
   setLimits('no-writes', 'no-files');
   for (const command of ['inspect', 'verify']) assert.is(tool(command, directory).status, 0);

@@ -2,40 +2,27 @@
 
 import { closeSync, openSync, readFileSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
-import { attach, open, type Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
+import type { Tango } from '../../tango.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 30_000;
 const CHANGES = 20;
 const BLOCK_BYTES = 4096;
 
-const overwritten = withCaseFilter(suite('a store that was overwritten'));
-const opened: Tango[] = [];
-let folder = '';
+const logs = new OpenedLogs({ logBytes: 2 ** 21, entryBytesMax: 2 ** 14 });
+const overwritten = logs.suite('a store that was overwritten');
 let path = '';
 
 overwritten.before.each(() => {
-  folder = temporaryDirectory();
-  path = join(folder, 'store', 'log');
+  path = join(logs.directory, 'store', 'log');
 });
 
-overwritten.after.each(async () => {
-  await closeAll();
-});
-
-async function closeAll(): Promise<void> {
-  for (const tango of opened.splice(0).reverse()) await tango.close();
-}
-
-async function openStore(processes: boolean, name = 'store'): Promise<Tango> {
-  const sizes = { logBytes: 2 ** 21, entryBytesMax: 2 ** 14 };
-  opened.push(await open({ directory: join(folder, name), processes, ...sizes }));
-  return opened[opened.length - 1];
+function openStore(processes: boolean, name = 'store'): Promise<Tango> {
+  return logs.openWithThreads({ directory: join(logs.directory, name), processes });
 }
 
 async function sizeOf(tango: Tango): Promise<number> {
@@ -70,11 +57,16 @@ for (const processes of [false, true]) {
     const define = isShort ? overwritten : inLongRun(overwritten);
     define(`rejects changes once ${event}, with processes: ${processes}`, async () => {
       await Promise.all([openStore(processes), openStore(processes, 'foreign')]);
-      await closeAll();
-      const [closed, foreign] = [readFileSync(path), readFileSync(join(folder, 'foreign', 'log'))];
+      await logs.close();
+      const [closed, foreign] = [
+        readFileSync(path),
+        readFileSync(join(logs.directory, 'foreign', 'log')),
+      ];
       const tango = await openStore(processes);
-      opened.push(await attach(tango.handle));
-      const [orders, lagging] = [await tango.map('orders'), await opened[1].map('orders')];
+      const [orders, lagging] = [
+        await tango.map('orders'),
+        await (await logs.attach(tango)).map('orders'),
+      ];
       for (let key = 0; key < CHANGES / 2; key++) await orders.set(key, key);
       const copies = { closed, foreign, open: readFileSync(path) };
       for (let key = CHANGES / 2; key < CHANGES; key++) await orders.set(key, key);
@@ -85,8 +77,8 @@ for (const processes of [false, true]) {
         assert.is(map.size, CHANGES, 'reads still work');
       }
       assert.is(await codeOf(() => tango.flush()), 'ERR_DISK_FAILED');
-      await tango.backup(join(folder, 'rescued'));
-      await closeAll();
+      await tango.backup(join(logs.directory, 'rescued'));
+      await logs.close();
       assert.is(await sizeOf(await openStore(false, 'rescued')), CHANGES);
       if (left === undefined) assert.is(await codeOf(() => openStore(processes)), 'ERR_CORRUPT');
       else {
@@ -127,7 +119,7 @@ for (const [damage, apply] of Object.entries(DAMAGES)) {
       await orders.set(2, 'the newest change');
       const bytes = readFileSync(path);
       apply(bytes, bytes.indexOf('the newest change'));
-      // Leave the header alone, because the keeper may have written it meanwhile.
+      // Leave the header alone, because the maintainer may have written it meanwhile.
       const file = openSync(path, 'r+');
       writeSync(file, bytes, BLOCK_BYTES, BLOCK_BYTES, BLOCK_BYTES);
       closeSync(file);

@@ -5,35 +5,27 @@
 
 import { cpSync, mkdirSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { open, type Tango } from '../../tango.ts';
+import type { Tango } from '../../tango.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 30_000;
 
-const replacedStore = suite('a store that was replaced');
-const opened: Tango[] = [];
-let folder = '';
+const logs = new OpenedLogs({ logBytes: 2 ** 20, entryBytesMax: 4096 });
+const replacedStore = logs.suite('a store that was replaced');
 let directory = '';
 let backup = '';
 
 replacedStore.before.each(() => {
-  folder = temporaryDirectory();
-  directory = join(folder, 'data');
-  backup = join(folder, 'backup');
+  directory = join(logs.directory, 'data');
+  backup = join(logs.directory, 'backup');
 });
 
-replacedStore.after.each(async () => {
-  for (const tango of opened.splice(0)) await tango.close();
-});
-
-async function openStore(path = directory, processes = false): Promise<Tango> {
-  const tango = await open({ directory: path, processes, logBytes: 2 ** 20, entryBytesMax: 4096 });
-  opened.push(tango);
-  return tango;
+function openStore(path = directory, processes = false): Promise<Tango> {
+  return logs.openWithThreads({ directory: path, processes });
 }
 
 /** Each event, and the value that the next process finds afterwards. */
@@ -42,7 +34,7 @@ const EVENTS: Record<string, readonly [() => void, string | undefined]> = {
   'the directory is deleted': [() => rmSync(directory, { recursive: true }), undefined],
   'a backup takes the place of the directory': [
     () => {
-      renameSync(directory, join(folder, 'old'));
+      renameSync(directory, join(logs.directory, 'old'));
       renameSync(backup, directory);
     },
     'backup',
@@ -65,12 +57,13 @@ for (const [event, [happen, left]] of Object.entries(EVENTS)) {
       happen();
       if (isRestarted) await tango.kill('journal');
       for (let i = 0; i < 2; i++) {
-        const outcome = map.set('key', 'lost').then(
-          () => 'acknowledged',
-          ({ code, message }) => `${code}: ${message}`,
+        const { code, message } = await within(
+          DEADLINE_MS,
+          'an answer',
+          errorOf(map.set('key', 'lost')),
         );
-        const text = await within(DEADLINE_MS, 'an answer', outcome);
-        assert.match(text, /^ERR_DISK_FAILED: the store was deleted or replaced/);
+        assert.is(code, 'ERR_DISK_FAILED');
+        assert.match(message, 'replaced');
       }
       assert.ok(map.has('key'), 'reads still work');
       await tango.close();
@@ -90,13 +83,9 @@ for (const processes of [false, true]) {
       await tango.backup(backup);
       await (await writer.map('m')).set('key', 'last');
       EVENTS[event][0]();
-      const error = await within(
-        DEADLINE_MS,
-        'an answer',
-        map.set('other', '').catch((one) => one),
-      );
-      assert.match(error.message, /call backup\(\) before you close the log/);
-      const rescued = join(folder, 'rescued');
+      const error = await within(DEADLINE_MS, 'an answer', errorOf(map.set('other', '')));
+      assert.match(error.message, 'backup()');
+      const rescued = join(logs.directory, 'rescued');
       await within(DEADLINE_MS, 'the backup', tango.backup(rescued));
       assert.is((await (await openStore(rescued)).map('m')).get('key'), 'last');
     });
@@ -106,17 +95,17 @@ for (const processes of [false, true]) {
 inLongRun(replacedStore)(
   'accepts changes after a symlink to the directory is redirected',
   async () => {
-    const link = join(folder, 'current');
+    const link = join(logs.directory, 'current');
     for (const name of ['first', 'second']) {
-      mkdirSync(join(folder, name));
-      symlinkSync(join(folder, name), link);
+      mkdirSync(join(logs.directory, name));
+      symlinkSync(join(logs.directory, name), link);
       const map = await (await openStore(link)).map<string, string>('m');
       await map.set('name', name);
       unlinkSync(link);
       await map.set('name', `${name} again`);
     }
-    for (const tango of opened.splice(0)) await tango.close();
-    const first = await (await openStore(join(folder, 'first'))).map<string, string>('m');
+    await logs.close();
+    const first = await (await openStore(join(logs.directory, 'first'))).map<string, string>('m');
     assert.is(first.get('name'), 'first again');
   },
 );

@@ -11,7 +11,7 @@ import { OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 10_000;
 const DONE = { done: true, value: undefined };
-const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
+const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct', compaction: false });
 const feeds = logs.suite('ending feeds');
 
 /** Returns every kind of endless feed, positioned at the tail. */

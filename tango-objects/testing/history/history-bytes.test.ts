@@ -3,7 +3,6 @@
  * extend it.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';
@@ -11,12 +10,12 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import { Tango } from '../../tango.ts';
 import { collectGarbage } from '../support/heap-bytes.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
-const DEADLINE_MS = 30_000;
 const ROUNDS = 4;
 const KEYS = 10;
 
@@ -38,12 +37,10 @@ async function isTrimmed(tango: Tango, position: number): Promise<boolean> {
 
 /** Waits for a trim without making changes, because an idle log must notice by itself that a pin is gone. */
 async function untilTrimmed(tango: Tango, position: number, eachTime = () => {}): Promise<void> {
-  const endMs = Date.now() + DEADLINE_MS;
-  while (!(await isTrimmed(tango, position))) {
-    assert.ok(Date.now() < endMs, `position ${position} is never trimmed`);
+  await until(`position ${position} is trimmed`, () => {
     eachTime();
-    await sleep(10);
-  }
+    return isTrimmed(tango, position);
+  });
 }
 
 async function take<T>(feed: AsyncIterator<T>, count: number): Promise<T[]> {
@@ -270,9 +267,16 @@ history("an object from an abandoned snapshot keeps the snapshot's pin alive", a
     .at(await tango.sync())
     .then((at) => at.map('values', { values: 'log' }));
   await values.set('key', 'new');
-  await sleep(1);
-  collectGarbage();
-  await sleep(10);
+  // A finalizer of the snapshot would run after the same collection as this finalizer.
+  let isFinalized = false;
+  const registry = new FinalizationRegistry(() => (isFinalized = true));
+  registry.register({}, undefined);
+  await new Promise(setImmediate);
+  await until('a finalizer has run', () => {
+    collectGarbage();
+    return isFinalized;
+  });
+  registry.unregister(before);
   await churn(tango);
   assert.is(before.get('key'), 'old');
 });

@@ -13,7 +13,7 @@ const TIMEOUT_MS = 20_000;
 const KEPT = { key: 'a', keepMs: 600_000 };
 
 const test = withCaseFilter(suite('job outcomes'));
-const logs = new OpenedLogs({ logBytes: 2 ** 26 });
+const logs = new OpenedLogs({ logBytes: 2 ** 26, compaction: false });
 const works: Promise<void>[] = [];
 
 test.after.each(async () => {

@@ -14,14 +14,15 @@ import { FaultyProxy } from '../../../runtime/cluster/testing/faulty-proxy.ts';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { classOfLine } from '../../export/classes.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { Tango } from '../../tango.ts';
 import { LOCATIONS, LogLocations } from '../contract/places.ts';
+import { idlePolls } from '../support/call-counts.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { heartbeats, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { JobThread } from './job-threads.ts';
 
 const TIMEOUT_MS = 20_000;
@@ -193,7 +194,9 @@ longTest('a thread keeps its job when it loses its session', async () => {
   const jobs = await tango.jobs('jobs');
   await jobs.add('blocks');
   await start(tango).waitForMessage('begun');
-  await sleep(500);
+  // A thread with a session checks the other threads for stalls at each of its heartbeats.
+  await (await tango.lock('lock')).acquire();
+  await heartbeats(tango, 20);
   assert.equal(
     jobs.list('running').map(({ attempt }) => attempt),
     [1],
@@ -293,7 +296,7 @@ test('an idle worker notices a clock that jumps forward', async () => {
   const done: unknown[] = [];
   void jobs.work(({ data }) => void done.push(data));
   for (const [i, days] of [2, 200].entries()) {
-    await sleep(10);
+    await idlePolls(tango, 1);
     Date.now = () => now() + days * DAY;
     await until('the job has run', () => done.length > i);
   }
@@ -438,20 +441,9 @@ test('an unknown operation fails reads, work(), feeds and exports', async () => 
     () => exported(tango),
   ];
   for (const call of calls) {
-    const error = await within(
-      TIMEOUT_MS,
-      'the error',
-      (async () => call())().then(
-        () => ({}),
-        (e) => e,
-      ),
-    );
-    const { code, message } = error;
-    assert.equal(
-      [code, /type=jobs, operation=99/.test(message)],
-      ['ERR_UNSUPPORTED', true],
-      `${call}`,
-    );
+    const { code, message } = await within(TIMEOUT_MS, 'the error', errorOf(call));
+    assert.is(code, 'ERR_UNSUPPORTED', `${call}`);
+    assert.match(message, 'type=jobs, operation=99');
   }
 });
 

@@ -137,7 +137,7 @@ test('a job that throws the reason of the signal of work() loses no attempt', as
     begun++;
     if (data === 'aborts') await sleep(TIMEOUT_MS, undefined, { signal: stop.signal });
     await once(stop.signal, 'abort');
-    if (data === 'fails') throw new Error('unrelated');
+    if (data === 'fails') throw new Error('another error');
   };
   const work = jobs.work(run, { concurrency: 3, signal: stop.signal });
   await until('all jobs have begun', () => begun === 3);

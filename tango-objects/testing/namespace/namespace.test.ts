@@ -3,7 +3,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, codeOfSync, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { NodeChange } from '../../namespace/node-changes.ts';
 import { CREATE, changeNodes, SET } from '../../namespace/node-operations.ts';
 import { NodeTree, type Stat } from '../../namespace/node-tree.ts';
@@ -48,23 +48,6 @@ function paths(namespace: TangoNamespace, path = '/'): string[] {
   const below = namespace.children(path).map((name) => (path === '/' ? '/' : `${path}/`) + name);
   return [path, ...below.flatMap((one) => paths(namespace, one))];
 }
-
-nodes("a client immediately reads another client's changes", async () => {
-  const { one, same } = await openInTwoClients();
-  assert.is(await one.create('/a', 1), '/a');
-  assert.is(one.createSync('/a/b', { deep: [1n] }), '/a/b');
-  assert.equal(same.get('/a/b').data, { deep: [1n] });
-  assert.equal(
-    [same.children('/'), same.children('/a'), same.children('/a/b')],
-    [['a'], ['b'], []],
-  );
-  assert.is((await same.set('/a', 2)).version, 1);
-  assert.is(same.setSync('/a', 3).version, 2);
-  assert.equal([one.get('/a').data, one.exists('/a')], [3, same.get('/a').stat]);
-  assert.is(await same.delete('/a/b'), undefined);
-  assert.is(same.deleteSync('/a'), undefined);
-  assert.equal([one.exists('/a'), paths(one)], [undefined, ['/']]);
-});
 
 nodes("validates paths by ZooKeeper's rules, before anything is appended", async () => {
   const { tango, one } = await openInTwoClients();
@@ -239,8 +222,14 @@ nodes(
     const from = tango.log.tailSync();
     tango.transactSync(() => {
       one.createSync('/b', 1);
-      assert.throws(() => one.createSync('/b', 2), /already/);
-      assert.throws(() => one.multiSync([{ delete: '/b' }, { delete: '/c' }]), /does not exist/);
+      assert.is(
+        codeOfSync(() => one.createSync('/b', 2)),
+        'ERR_NODE_EXISTS',
+      );
+      assert.is(
+        codeOfSync(() => one.multiSync([{ delete: '/b' }, { delete: '/c' }])),
+        'ERR_NO_NODE',
+      );
       assert.equal(one.get('/b').data, 1);
       one.deleteSync('/a');
       assert.equal(one.children('/'), ['b']);

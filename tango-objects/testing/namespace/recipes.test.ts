@@ -7,7 +7,7 @@ import { OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 const BOTH = { ephemeral: true, sequential: true };
-const logs = new OpenedLogs({ logBytes: 2 ** 20, attachMax: 8 });
+const logs = new OpenedLogs({ logBytes: 2 ** 20, attachMax: 8, compaction: false });
 const recipes = logs.suite('recipes');
 
 interface Client {

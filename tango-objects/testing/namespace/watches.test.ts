@@ -3,7 +3,7 @@
 import { getEventListeners } from 'node:events';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, codeOfSync } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { NodeEvent } from '../../namespace/node-operations.ts';
 import type { NodeWatch, WatchKind } from '../../namespace/node-watches.ts';
@@ -414,14 +414,20 @@ watches('rejects a watch inside a transaction', async () => {
   const outside = one.watch('/');
   const codes: Promise<string>[] = [];
   tango.transactSync(() => {
-    assert.throws(() => one.watch('/'), /transaction/);
+    assert.is(
+      codeOfSync(() => one.watch('/')),
+      'ERR_UNSUPPORTED',
+    );
     codes.push(codeOf(() => one.watchOnce('/', 'data')));
     void outside.next();
     one.createSync('/a');
   });
   assert.equal(await Promise.all(codes), ['ERR_UNSUPPORTED']);
   // The call throws synchronously, because a rejected promise would go unnoticed in a transaction.
-  assert.throws(() => tango.transactSync(() => void one.watchOnce('/', 'data')), /transaction/);
+  assert.is(
+    codeOfSync(() => tango.transactSync(() => void one.watchOnce('/', 'data'))),
+    'ERR_UNSUPPORTED',
+  );
   one.createSync('/b');
   assert.is((await within(DEADLINE_MS, 'the event', outside.next())).value?.type, 'children');
 });

@@ -1,10 +1,9 @@
 /** Tests which keys and values the keyed objects accept. */
 
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
@@ -83,15 +82,10 @@ cases('accepts a key of 65536 characters, and rejects a longer key with its size
     const before = tango.log.tailSync();
     for (const key of ['x'.repeat(MIB), new Uint8Array(MIB), ['x'.repeat(MIB)]]) {
       for (const call of [() => one.put(key), () => tango.transactSync(() => one.has(key))]) {
-        try {
-          call();
-          assert.unreachable(name);
-        } catch (error) {
-          const { code, message } = TangoError.from(error);
-          assert.is(code, 'ERR_INVALID_ARGUMENT', name);
-          assert.match(message, /65536/);
-          assert.match(message, /10485\d\d/);
-        }
+        const { code, message } = await errorOf(call);
+        assert.is(code, 'ERR_INVALID_ARGUMENT', name);
+        assert.match(message, /65536/);
+        assert.match(message, /10485\d\d/);
       }
     }
     assert.is(tango.log.tailSync(), before, `${name}: nothing was appended`);
@@ -129,35 +123,6 @@ cases('rejects unencodable values before appending anything', async () => {
   }
   assert.is(tango.log.tailSync(), before);
   assert.equal([map.size, sorted.size], [0, 0]);
-});
-
-cases('values round-trip unchanged, including cyclic values', async () => {
-  const tango = await logs.open();
-  const other = await logs.attach(tango);
-  const cycle: Record<string, unknown> = { n: 1 };
-  cycle.self = cycle;
-  const values = [
-    undefined,
-    null,
-    Number.NaN,
-    10n ** 30n,
-    new Date(7),
-    new Map([[{ a: 1 }, new Set([1])]]),
-    Uint8Array.of(1, 2),
-    [undefined, [null]],
-    { nested: { deep: ['x'] } },
-  ];
-  for (const open of [
-    (of: Tango) => of.map<number, unknown>('map'),
-    (of: Tango) => of.sortedMap<number, unknown>('sorted'),
-  ]) {
-    const [map, same] = [await open(tango), await open(other)];
-    for (const [key, value] of values.entries()) map.setSync(key, value);
-    for (const [key, value] of values.entries()) assert.equal(same.get(key), value);
-    map.setSync(-1, cycle);
-    const back = same.get(-1) as typeof cycle;
-    assert.is(back.self, back);
-  }
 });
 
 /** Returns a value that is nested `levels` deep. */

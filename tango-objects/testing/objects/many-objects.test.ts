@@ -1,10 +1,10 @@
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { idlePolls } from '../support/call-counts.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const COUNT = IS_LONG ? 1000 : 200;
-const IDLE_MS = 200;
-const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20 });
+const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20, compaction: false });
 const many = logs.suite('many objects');
 
 for (const link of LINKS) {
@@ -21,7 +21,7 @@ for (const link of LINKS) {
     );
     const counted = (): string => JSON.stringify([tango, other].map((one) => one.stats().thread));
     const before = counted();
-    await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
+    await Promise.all([idlePolls(tango, 2), idlePolls(other, 2)]);
     for (const { value } of same) assert.type(value, 'number');
     assert.is(counted(), before, 'no message, no sleep, no entry fetched');
     // The checkpoint contains all objects, and a thread that opens one object reads only that object.

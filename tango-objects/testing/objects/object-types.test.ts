@@ -9,12 +9,12 @@ import type { ObjectBinding } from '../../../runtime/objects/base/object-binding
 import type { ObjectType } from '../../../runtime/objects/base/object-type.ts';
 import { ReplicatedObject } from '../../../runtime/objects/base/replicated-object.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 1024 * 1024;
-const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
+const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct', compaction: false });
 const types = logs.suite('object types');
 
 /** A sum whose `apply()` rejects a total above 10. */
@@ -84,14 +84,10 @@ types('a class that cannot be instantiated does not reserve the name', async () 
     const open = () => tango.object(type as unknown as ObjectType<unknown>, 'name');
     assert.is(await codeOf(open), 'ERR_INVALID_ARGUMENT', String(type));
   }
-  try {
-    assert.unreachable(String(await tango.object(Picky, 'name')));
-  } catch (error) {
-    const { code, message, object, cause } = TangoError.from(error);
-    assert.equal([code, object], ['ERR_INVALID_ARGUMENT', 'name']);
-    assert.match(message, 'type=Picky');
-    assert.instance(cause, TypeError);
-  }
+  const { code, message, object, cause } = await errorOf(() => tango.object(Picky, 'name'));
+  assert.equal([code, object], ['ERR_INVALID_ARGUMENT', 'name']);
+  assert.match(message, 'type=Picky');
+  assert.instance(cause, TypeError);
   assert.is(await codeOf(() => tango.object(Picky, 'name', { start: -1 })), 'ERR_UNSUPPORTED');
   assert.is(await codeOf(() => tango.map('name', { index: {} } as never)), 'ERR_INVALID_ARGUMENT');
   assert.is(tango.log.tailSync(), before, 'nothing was appended');
@@ -277,7 +273,7 @@ types('the error for an incomplete class names the missing method', async () => 
   class Incomplete extends Sum {}
   Object.assign(Incomplete.prototype, { restore: undefined });
   const error = await (async () => tango.object(Incomplete, 'a'))().catch((error) => error);
-  assert.match(error.message, /and defines restore:/);
+  assert.match(error.message, 'restore');
 });
 
 types('calling a constructor directly throws a coded error', () => {

@@ -11,7 +11,7 @@ import { heapBytes } from '../support/heap-bytes.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
-const logs = new OpenedLogs({ logBytes: 64 * 2 ** 20, link: 'direct' });
+const logs = new OpenedLogs({ logBytes: 64 * 2 ** 20, link: 'direct', compaction: false });
 const ranges = logs.suite('ranges');
 
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i);

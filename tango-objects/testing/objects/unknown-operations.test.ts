@@ -34,7 +34,7 @@ import { TangoSet } from '../../set/tango-set.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted, updateOf } from '../support/scripted-tango.ts';
 
-const logs = new OpenedLogs();
+const logs = new OpenedLogs({ compaction: false });
 const unknown = logs.suite('unknown operations');
 
 const AT = { position: 7, index: 0, update: 0, from: 7 };

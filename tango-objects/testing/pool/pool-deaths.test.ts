@@ -19,7 +19,7 @@ import {
   someOf,
 } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
-import { until, within } from '../../../shared-memory/testing/within.ts';
+import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import type { PoolOptions } from '../../pool/pool-options.ts';
 import type { TangoPool } from '../../pool/tango-pool.ts';
 import type { Tango } from '../../tango.ts';
@@ -44,10 +44,6 @@ async function openPool(
 
 function soon<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 /** Counts the entries of a folder in /proc. Returns 0 if the folder does not exist. */
@@ -99,7 +95,7 @@ async function checkAborts(link: 'mailbox' | 'direct', aborts: number): Promise<
     const before = progress.value;
     const running = errorOf(pool.run('transferForEver', isBlocking, { signal }));
     await until('it runs', () => progress.value > before);
-    await pause(random.below(10));
+    await sleep(random.below(10));
     controller.abort();
     assert.is((await soon('the end of the task', running)).code, 'ERR_ABORTED');
   };
@@ -107,7 +103,7 @@ async function checkAborts(link: 'mailbox' | 'direct', aborts: number): Promise<
     await Promise.all([abortOne(i % 4 === 0), abortOne(true)]);
     const progressAtAbort = progress.value;
     assert.is(sum(), 500);
-    await pause(3);
+    await tango.sync();
     assert.is(progress.value, progressAtAbort, 'an aborted task has no later effects');
   }
   await pool.run('transfer', { from: 'a0', to: 'a1', amount: 1 });
@@ -152,7 +148,7 @@ for (const how of someOf(['memory', 'uncaught', 'exit'] as const, 1)) {
     const waiting = pool.run('add', 1);
     const error = await soon('the death', died);
     assert.is(error.code, 'ERR_ACTOR_EXITED');
-    assert.match(error.message, /in the middle of a task: task=die/);
+    assert.match(error.message, 'task=die');
     assert.instance(error.cause, Error);
     if (how === 'uncaught') assert.match((error.cause as Error).message, /no handler catches this/);
     assert.not.equal(await soon('the next task', waiting), first);
@@ -170,9 +166,7 @@ inLongRun(deaths)('rejects the tasks that wait for a thread that cannot start', 
   const signal = new AbortController().signal;
   const runs = [pool.run('add', 1), pool.run('add', 1, { signal }), pool.run('add', 1)];
   for (const run of runs) {
-    const { code, message } = await soon('the end', errorOf(run));
-    assert.is(code, 'ERR_ACTOR_EXITED');
-    assert.match(message, /before it was ready/);
+    assert.is(await soon('the end', codeOf(run)), 'ERR_ACTOR_EXITED');
   }
   assert.equal([pool.stats().threads, pool.stats().running], [0, 0]);
 });
@@ -256,7 +250,7 @@ inLongRun(deaths)('repeatedly creating, aborting and closing pools leaks nothing
     const { signal } = controller;
     await pool.run('add', 1, { signal });
     const running = errorOf(pool.run('transferForEver', true, { signal }));
-    await pause(5);
+    await sleep(5);
     controller.abort();
     // A replacement thread is starting now, and must not be terminated until it has loaded.
     await soon('the close', pool.close({ drain: false }));

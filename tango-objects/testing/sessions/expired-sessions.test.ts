@@ -19,7 +19,7 @@ import { heartbeats, OpenedLogs } from '../support/opened-logs.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
 
 const TIMEOUT_MS = 20_000;
-const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct' });
+const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct', compaction: false });
 const expired = logs.suite('expired sessions');
 
 /**

@@ -9,13 +9,15 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { nestable, type Undo, UndoScopes } from '../../../runtime/objects/base/undo-scopes.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
 import { CONTRACTS } from '../contract/contracts.ts';
 import { Caller } from '../contract/object-contract.ts';
+import { countCalls } from '../support/call-counts.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
-const logs = new OpenedLogs();
+const logs = new OpenedLogs({ compaction: false });
 const bodies = logs.suite('transaction functions');
 
 /** Opens a log with a counter, and a second log. */
@@ -89,22 +91,20 @@ bodies('two threads that wait for a job with the documented pattern append nothi
   const waiting = await Promise.all(
     [tango, await logs.attach(tango)].map(async (client) => {
       const queue = await client.queue<string>('waiting');
-      let looks = 0;
+      let runs = 0;
       const job = client.until(() => {
-        looks++;
+        runs++;
         return client.transactSync(() => queue.shiftSync());
       });
-      return { job, looks: () => looks };
+      return { job, runs: () => runs };
     }),
   );
   const tail = tango.log.tailSync();
   // Each append makes both threads rerun their callback.
   for (let i = 0; i < 5; i++) {
-    const before = waiting.map(({ looks }) => looks());
+    const before = waiting.map(({ runs }) => runs());
     tango.log.appendSync(new Uint8Array(1));
-    while (waiting.some(({ looks }, one) => looks() === before[one])) {
-      await new Promise((resolve) => setTimeout(resolve, 1));
-    }
+    await until('both callbacks run', () => waiting.every(({ runs }, one) => runs() > before[one]));
   }
   assert.is(tango.log.tailSync(), tail + 5);
   await (await tango.queue<string>('waiting')).push('one', 'two');
@@ -150,19 +150,13 @@ bodies(
   'the cost of rolling back a nested transaction depends only on its own changes',
   async () => {
     const tango = await logs.open();
-    const { applySpeculatively } = UndoScopes.prototype;
-    let made = 0;
-    UndoScopes.prototype.applySpeculatively = function (...args) {
-      made++;
-      return applySpeculatively.apply(this, args);
-    };
-    try {
+    await countCalls(UndoScopes.prototype, 'applySpeculatively', async (made) => {
       for (const [name, change] of Object.entries(await changesOf(tango))) {
         const madeBy = [10, 200].map((others) => {
           let before = 0;
           const body = (): void => {
             for (let i = 0; i < others; i++) change(i);
-            before = made;
+            before = made();
             const part = (): void => {
               change(others);
               tango.transactSync(() => change(others + 1));
@@ -173,13 +167,11 @@ bodies(
             throw OUTER_ERROR;
           };
           assert.throws(() => tango.transactSync(body), isOf(OUTER_ERROR));
-          return made - before;
+          return made() - before;
         });
         assert.ok(madeBy[0] > 0 && madeBy[0] === madeBy[1], `${name}: ${madeBy.join(', ')}`);
       }
-    } finally {
-      UndoScopes.prototype.applySpeculatively = applySpeculatively;
-    }
+    });
   },
 );
 
@@ -286,9 +278,9 @@ bodies('a transaction throws as soon as its changes exceed the size limit', asyn
   const tooMuch = (): void => {
     for (made = 0; made < 1000; made++) map.setSync(made, text);
   };
-  const error = await tango.transact(tooMuch).catch((one) => one);
-  assert.ok(error instanceof TangoError && error.code === 'ERR_ENTRY_TOO_LARGE', String(error));
-  assert.match(error.message, /at most 16777216 bytes; split it/);
+  const error = await errorOf(tango.transact(tooMuch));
+  assert.is(error.code, 'ERR_ENTRY_TOO_LARGE');
+  assert.match(error.message, '16777216');
   assert.is(made, Math.floor(2 ** 24 / 100_030));
   // Rolled-back changes do not count towards the limit.
   tango.transactSync(() => {

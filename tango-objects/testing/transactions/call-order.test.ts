@@ -9,12 +9,11 @@ import { runInNewContext } from 'node:vm';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
-import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { someOf } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
+import { Lines } from '../support/lines.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 60_000;
@@ -24,8 +23,7 @@ const SEEDS = process.env.SEED === undefined ? someOf([1, 2, 3], 1) : [Number(pr
 const LAST = 'last call';
 
 const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20 });
-const suiteOfAll = logs.suite('order of calls');
-const order = withCaseFilter(suiteOfAll);
+const order = logs.suite('order of calls');
 
 for (const link of LINKS) {
   for (const seed of SEEDS) {
@@ -75,26 +73,6 @@ order('a failed call does not block later calls', async () => {
   assert.is(map.get('a'), 1);
 });
 
-/** An object whose `checkpoint()` uses its public read, possibly while this thread has changes in flight. */
-class Lines extends TangoObject<string> {
-  #lines: string[] = [];
-  get lines(): readonly string[] {
-    return this.query(() => this.#lines);
-  }
-  add(line: string): Promise<number> {
-    return this.update(line);
-  }
-  protected apply(line: string): number {
-    return this.#lines.push(line);
-  }
-  protected checkpoint(): unknown {
-    return this.lines;
-  }
-  protected restore(state: unknown): void {
-    this.#lines = state as string[];
-  }
-}
-
 for (const link of LINKS) {
   order(
     `an object that reads itself in checkpoint() does not wait for other calls: ${link}`,
@@ -109,7 +87,7 @@ for (const link of LINKS) {
         if (i % 50 === 0) await changes.at(-1);
       }
       await within(DEADLINE_MS, 'all changes', Promise.all(changes));
-      assert.equal(lines.lines, ['first']);
+      assert.match(lines.lines.join(), /^\d+:first$/);
     },
   );
 }
@@ -186,4 +164,4 @@ async function checkOrder(link: LinkKind, seed: number): Promise<void> {
   assert.ok(conflicts > 0, 'some ran again');
 }
 
-suiteOfAll.run();
+order.run();

@@ -18,6 +18,7 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { attach, type Tango } from '../../tango.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
+import { inFeed, inHistory, onNewClient } from '../support/readers.ts';
 import {
   attachScripted,
   commitOf,
@@ -52,37 +53,15 @@ function withThreads(options?: OpenOptions): Promise<Fixture> {
   return setUp(options, logs.openWithThreads(options));
 }
 
-/** Resolves to the value of object b on a new client without cached verdicts. */
-async function onNewClient(tango: Tango, names: readonly string[]): Promise<number> {
-  forgetVerdicts(tango);
-  const other = await logs.attach(tango);
-  for (const name of names) await other.counter(name);
-  return (await other.counter('b')).value;
-}
-
-async function inFeed(tango: Tango, from: number): Promise<number> {
-  forgetVerdicts(tango);
-  let sum = 0;
-  for await (const { updates } of tango.changes({ from, to: tango.log.tailSync() })) {
-    for (const { object, operation } of updates) if (object === 'b') sum += operation as number;
-  }
-  return sum;
-}
-
-async function inHistory(tango: Tango): Promise<number> {
-  forgetVerdicts(tango);
-  return (await (await tango.at(tango.log.tailSync())).counter('b')).value;
-}
-
 /** Asserts that every kind of reader finds the same sum in object b. */
 async function assertAllAgree(expected: number, { tango, eager }: Fixture): Promise<void> {
   forgetVerdicts(tango);
   assert.is(eager(), expected, 'a thread that has played all of it');
-  assert.is(await onNewClient(tango, ['a']), expected, 'a new client');
-  assert.is(await onNewClient(tango, []), expected, 'a client that hosts only b');
+  assert.is(await onNewClient(logs, tango, ['a']), expected, 'a new client');
+  assert.is(await onNewClient(logs, tango, []), expected, 'a client that hosts only b');
   assert.is(await inHistory(tango), expected, 'history');
   assert.is(await inFeed(tango, 0), expected, 'a feed');
-  await onNewClient(tango, []);
+  await onNewClient(logs, tango, []);
   assert.is(
     (await (await tango.at(tango.log.tailSync())).counter('b')).value,
     expected,
@@ -258,7 +237,7 @@ inLongRun(rules)('a commit aborts if its snapshot is older than the conflict win
   }
   assert.ok(expected > 0 && expected < 11_111);
   assert.is(eager(), expected);
-  assert.is(await onNewClient(tango, []), expected);
+  assert.is(await onNewClient(logs, tango, []), expected);
   assert.is(await inHistory(tango), expected);
 });
 
@@ -417,7 +396,6 @@ rules('a change waits for the large one before it', async () => {
 
 /** A view that is further behind than this searches for a checkpoint to jump to. */
 const FAR = 4096;
-const TIMEOUT_MS = 5000;
 
 inLongRun(rules)('a change that waits for its outcome is not passed by a checkpoint', async () => {
   const { tango, writer } = await withThreads({ holeFillMs: 10_000 });
@@ -431,8 +409,7 @@ inLongRun(rules)('a change that waits for its outcome is not passed by a checkpo
   await null;
   // This sends the token request. The thread then does not yield, so it cannot process the reply yet.
   other.log.readSync(0);
-  const end = performance.now() + TIMEOUT_MS;
-  while (tango.log.tailSync() === at && performance.now() < end);
+  while (tango.log.tailSync() === at);
   const nothing = new Uint8Array(1);
   for (let i = 0; i < FAR; i++) tango.log.appendSync(nothing);
   const covered = tango.log.tailSync();
