@@ -2,17 +2,17 @@
  * Tests the adapters over etcd. Two logs represent two processes, and etcd's replies to the second are
  * delayed.
  */
+
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { extname } from 'node:path';
 import { promisify } from 'node:util';
-import { Worker } from 'node:worker_threads';
 import { Keyv } from 'keyv';
 import { suite } from 'uvu';
 import { attach, open, type Tango, type TangoSortedMap } from '../../index.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../runtime/cluster/testing/etcd-cluster.ts';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
+import { Peer } from '../../tango-objects/testing/processes/peer.ts';
+import type { PeerScope } from '../../tango-objects/testing/processes/peer-worker.ts';
 import { TangoLevel } from '../abstract-level.ts';
 import { createKeyv } from '../cache-manager.ts';
 import { store as expressLimit } from '../express-rate-limit.ts';
@@ -24,7 +24,6 @@ import { collect, HOUR_MS } from './contract.ts';
 import { defineCases } from './run-cases.ts';
 import { promisifiedStore, sessionOf } from './session-cases.ts';
 
-const LINK = new URL(`./late-link-worker${extname(import.meta.url)}`, import.meta.url);
 const DELAY_MS = 20;
 
 /** An adapter with one entry. Each read resolves to a truthy value if it finds the entry. */
@@ -115,7 +114,7 @@ const SUBJECTS: Record<string, (map: TangoSortedMap, options: StoreOptions) => S
 const cluster = suite('adapters over etcd');
 const define = ETCD_VERSION === undefined ? cluster.skip : cluster;
 let etcd: EtcdCluster;
-let link: Worker;
+let link: Peer;
 let writer: Tango;
 let attached: Tango;
 let late: Tango;
@@ -129,6 +128,20 @@ function test(name: string, body: (...maps: TangoSortedMap[]) => Promise<void>):
   });
 }
 
+/** Starts a proxy that delays etcd's replies, and resolves to its port. It keeps working if the test blocks. */
+async function delayReplies({ load }: PeerScope, port: number, delayMs: number): Promise<number> {
+  const { connect, createServer } = await load<typeof import('node:net')>('node:net');
+  const server = createServer({ noDelay: true }, (client) => {
+    const etcd = connect({ port, host: '127.0.0.1', noDelay: true });
+    etcd.on('error', () => client.destroy());
+    client.on('error', () => etcd.destroy());
+    client.pipe(etcd);
+    etcd.on('data', (bytes) => setTimeout(() => client.write(bytes), delayMs));
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  return (server.address() as { port: number }).port;
+}
+
 function openAt(endpoint: string, prefix = 'adapters'): Promise<Tango> {
   return open({ actorThreads: 1, etcd: { endpoints: [endpoint], prefix, timeoutMs: 30_000 } });
 }
@@ -137,15 +150,15 @@ if (ETCD_VERSION !== undefined) {
   cluster.before(async () => {
     etcd = await EtcdCluster.start();
     const port = Number(new URL(etcd.endpoints[0]).port);
-    link = new Worker(LINK, { workerData: { port, delayMs: DELAY_MS } });
-    const [latePort] = await once(link, 'message');
+    link = Peer.inThread();
+    const latePort = await link.run(delayReplies, port, DELAY_MS);
     writer = await openAt(etcd.endpoints[0]);
     attached = await attach(writer.handle);
     late = await openAt(`127.0.0.1:${latePort}`);
   });
   cluster.after(async () => {
     for (const tango of [late, attached, writer]) await tango.close();
-    await link.terminate();
+    await link.kill();
     await etcd.stop();
   });
 }

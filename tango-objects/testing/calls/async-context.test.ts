@@ -1,10 +1,9 @@
 /** Application callbacks must run in the async context (`AsyncLocalStorage`) of the call that passed them. */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import * as assert from 'uvu/assert';
-import { LogMemory } from '../../../actors/log-memory.ts';
-import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
-import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { expireSession, LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const TIMEOUT_MS = 20_000;
 const REQUESTS = 40;
@@ -64,11 +63,7 @@ context('the signal of a lost lock fires in the context that requested the signa
       signal.addEventListener('abort', () => resolve(requests.getStore()));
     });
   });
-  const { session = 0 } = await tango.namespace('to know the session');
-  const { threads, views } = new LogMemory(tango.handle.buffers);
-  const places = Array.from({ length: threads.count }, (_, thread) => thread);
-  const own = places.find((one) => threads.incarnation(one) === incarnationOf(session));
-  assert.ok(own !== undefined && views.endSession(own, views.beats(own)));
+  expireSession(tango);
   assert.is(
     requests.run(2, () => hold.isHeld),
     false,

@@ -1,11 +1,13 @@
 /** An error's stack trace must include the application code that made the call. */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
+import { thrownBy } from '../../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../../tango.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
-const callers = suite('callers in stacks');
+const logs = new OpenedLogs({ logBytes: 1 << 20, entryBytesMax: 4096, compaction: false });
+const callers = logs.suite('callers in stacks');
 
 const PAYLOAD = new Uint8Array(4000);
 const TEXT = 'x'.repeat(4000);
@@ -45,25 +47,12 @@ function calls(tango: Tango): Record<string, () => Promise<unknown>> {
 
 for (const link of LINKS) {
   callers(`stack traces include the caller, ${link}`, async () => {
-    const logs = new OpenedLogs({
-      logBytes: 1 << 20,
-      entryBytesMax: 4096,
-      compaction: false,
-      link,
-    });
-    const tango = await logs.open();
-    try {
-      for (const [name, call] of Object.entries(calls(tango))) {
-        const theApplication = async (): Promise<unknown> => await call();
-        const error = await theApplication().then(
-          () => undefined,
-          (thrown) => thrown,
-        );
-        assert.instance(error, name === 'task' ? Error : TangoError, name);
-        assert.match(error.stack, 'theApplication', name);
-      }
-    } finally {
-      await logs.close();
+    const tango = await logs.open({ link });
+    for (const [name, call] of Object.entries(calls(tango))) {
+      const theApplication = async (): Promise<unknown> => await call();
+      const error = (await thrownBy(theApplication)) as Error;
+      assert.instance(error, name === 'task' ? Error : TangoError, name);
+      assert.match(error.stack ?? '', 'theApplication', name);
     }
   });
 }

@@ -8,7 +8,7 @@ import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtu
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { open, type Tango } from '../../tango.ts';
-import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { expireSession, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const LOG_BYTES = 2 ** 22;
 
@@ -55,9 +55,7 @@ const CAUSES: Readonly<Record<string, (tango: Tango) => Promise<unknown>>> = {
   },
   'a lost session': async (tango) => {
     await (await tango.lock('lock')).acquire();
-    const { client, link } = viewsOf(tango);
-    const { views } = client.memory;
-    assert.ok(views.endSession(link.thread, views.beats(link.thread)));
+    expireSession(tango);
     const counter = await tango.counter('probe');
     assert.is(await codeOf(() => counter.increaseSync(1)), 'ERR_SESSION_EXPIRED');
   },

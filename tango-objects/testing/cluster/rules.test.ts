@@ -3,26 +3,29 @@
  * test.
  */
 
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { Random } from '../../../actors/simulation/random.ts';
+import type { ClusterLog } from '../../../runtime/cluster/cluster-log.ts';
 import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';
 import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';
 import { firstIncarnation } from '../../../shared-memory/process-table.ts';
-import { setTimeout } from '../../../shared-memory/real-time.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
-import { until, within } from '../../../shared-memory/testing/within.ts';
+import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import { attach, Tango } from '../../tango.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const SHAPE = { logBytes: 2 ** 20, entryBytesMax: 4096, backpointers: 4 };
 
-const rules = suite('processes that share a log');
+const logs = new OpenedLogs();
+const rules = logs.suite('processes that share a log');
 
-const opened: Tango[] = [];
+async function join(log: ClusterLog): Promise<Tango> {
+  return logs.add(await openInThread(Tango, { ...SHAPE, spareUnits: 0 }, log));
+}
 
 async function processes(
   count: number,
@@ -31,16 +34,11 @@ async function processes(
   const cluster = new MemoryCluster({ random: new Random(1), shape: SHAPE, delayMsMax });
   const all = [];
   for (let i = 0; i < count; i++) {
-    const tango = await openInThread(Tango, { ...SHAPE, spareUnits: 0 }, await cluster.open());
-    opened.push(tango);
+    const tango = await join(await cluster.open());
     all.push({ tango, map: await tango.map<number, string>('m') });
   }
   return all;
 }
-
-rules.after.each(async () => {
-  await Promise.all(opened.splice(0).map((tango) => tango.close()));
-});
 
 rules('a transaction does not fail because of a stale view of an acknowledged change', async () => {
   const [one, other] = await processes(2, 20);
@@ -73,14 +71,13 @@ inLongRun(rules)('checkpoints of several processes do not fill the log', async (
 rules('asks a slow cluster only once and uses its late reply', async () => {
   const cluster = new MemoryCluster({ random: new Random(1), shape: SHAPE });
   const log = await cluster.open();
-  const tango = await openInThread(Tango, { ...SHAPE, spareUnits: 0 }, log);
-  opened.push(tango);
+  const tango = await join(log);
   const sync = log.sync.bind(log);
   let asked = 0;
   log.sync = async () => {
     asked++;
     // Longer than a thread waits before it repeats a request to its gateway.
-    await new Promise((resolve) => setTimeout(resolve, 3 * DEFAULT_TIMES.requestMs));
+    await sleep(3 * DEFAULT_TIMES.requestMs);
     return sync();
   };
   await within(10_000, 'a late answer', tango.sync());
@@ -92,10 +89,7 @@ inLongRun(rules)(
   async () => {
     const cluster = new MemoryCluster({ random: new Random(1), shape: SHAPE, delayMsMax: 0 });
     const [log, slow] = [await cluster.open(), await cluster.open()];
-    for (const one of [log, slow]) {
-      opened.push(await openInThread(Tango, { ...SHAPE, spareUnits: 0 }, one));
-    }
-    const [one, other] = opened;
+    const [one, other] = [await join(log), await join(slow)];
     const [map, same] = [await one.map('m'), await other.map('m')];
     const append = slow.append.bind(slow);
     let goOn = (): void => {};
@@ -120,10 +114,7 @@ inLongRun(rules)(
   async () => {
     const cluster = new MemoryCluster({ random: new Random(1), shape: SHAPE });
     const [log, cut] = [await cluster.open(), await cluster.open()];
-    for (const one of [log, cut]) {
-      opened.push(await openInThread(Tango, { ...SHAPE, spareUnits: 0 }, one));
-    }
-    const [one, other] = opened;
+    const [one, other] = [await join(log), await join(cut)];
     const [map, same] = [await one.map('m'), await other.map('m')];
     const { sequencer } = new LogMemory(other.handle.buffers);
     for (let i = 1; i <= 20; i++) {

@@ -1,8 +1,10 @@
 /** The cases that every object must pass. A failing case throws an error that lists the calls involved. */
+
 import fc from 'fast-check';
 import type { Fields } from '../../export/class-lines.ts';
 import { parseLine } from '../../export/json-lines.ts';
 import type { Tango } from '../../tango.ts';
+import { feedOf } from '../support/readers.ts';
 import type { ContractFixture } from './contract-fixture.ts';
 import {
   type Call,
@@ -230,19 +232,6 @@ async function checkRename(
     await fixture.tango.sync();
     expectSame(caller.observe(), model.observe(), 'a view that was open before the rename');
   });
-}
-
-/** Returns the operations on an object from position `from` onwards. */
-export async function feedOf(tango: Tango, name: string, from: number): Promise<unknown[]> {
-  const operations: unknown[] = [];
-  for await (const { updates } of tango.changes({
-    objects: [name],
-    from,
-    to: await tango.sync(),
-  })) {
-    for (const { operation } of updates) operations.push(operation);
-  }
-  return operations;
 }
 
 /** Returns the exported lines, except the first and the last. */

@@ -5,7 +5,7 @@ import type { Job } from '../../jobs/job.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { attach } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
-import { feedOf } from './contract-cases.ts';
+import { feedOf } from '../support/readers.ts';
 import { LOCATIONS, LogLocations } from './places.ts';
 
 const WAIT_MS_MAX = 60_000;

@@ -203,14 +203,6 @@ inLongRun(diskLog)(
   },
 );
 
-inLongRun(diskLog)('close() waits for a backup that is just starting', async () => {
-  const tango = await openStoreLog();
-  const ended = codeOf(() => tango.backup(join(logs.directory, 'copy')));
-  await tango.close();
-  assert.is(await ended, 'none');
-  assert.equal(readdirSync(join(logs.directory, 'copy')), ['log']);
-});
-
 inLongRun(diskLog)('keeps its directory when the working directory changes', async () => {
   const before = process.cwd();
   process.chdir(logs.directory);

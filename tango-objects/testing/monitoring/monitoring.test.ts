@@ -20,7 +20,7 @@ import { TangoLogMap } from '../../map/tango-log-map.ts';
 import type { ExportOptions, Tango } from '../../tango.ts';
 import { countJobs, holdJob } from '../jobs/job-peers.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { OpenedLogs } from '../support/opened-logs.ts';
+import { expireSession, OpenedLogs } from '../support/opened-logs.ts';
 
 const TIMEOUT_MS = 30_000;
 const MARKUP = '"><img src=x>&';
@@ -321,8 +321,7 @@ cases('an expired session publishes an event, and a closed session does not', as
   const lock = await tango.lock('lock');
   const hold = await lock.acquire();
   const writer = lock.holder?.writer;
-  const { views, sizes } = new LogMemory(tango.handle.buffers);
-  views.endSession(sizes.actorThreads, views.beats(sizes.actorThreads));
+  expireSession(tango);
   await hold.release();
   await lock.acquire();
   await tango.close();

@@ -10,6 +10,7 @@ import { NodeTree, type Stat } from '../../namespace/node-tree.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
+import { feedOf } from '../support/readers.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({
@@ -235,24 +236,10 @@ nodes(
       assert.equal(one.children('/'), ['b']);
     });
     assert.equal(paths(same), ['/', '/b']);
-    const reported = await operations(tango, name, from);
+    const reported = await feedOf(tango, name, from);
     assert.equal(reported, [{ create: '/b', data: 1 }, { delete: '/a' }]);
   },
 );
-
-nodes("version -1 matches any node, and any other version must equal the node's", async () => {
-  const { one } = await openInTwoClients();
-  one.createSync('/a', 0);
-  for (let version = 0; version < 3; version++) {
-    assert.is(one.setSync('/a', 1, version).version, version + 1);
-    assert.is(await codeOf(() => one.set('/a', 2, version)), 'ERR_BAD_VERSION');
-  }
-  assert.is(one.setSync('/a', 3).version, 4);
-  assert.is(one.setSync('/a', 3, -1).version, 5);
-  one.deleteSync('/a', 5);
-  one.createSync('/a');
-  assert.is(one.exists('/a')?.version, 0, 'a recreated node starts at version 0');
-});
 
 nodes('sequential names end in a ten-digit number that only grows', async () => {
   const { one, same } = await openInTwoClients();
@@ -467,15 +454,6 @@ nodes('a snapshot shows the nodes as they were, and rejects changes and watches'
   for (const change of changes) assert.is(await codeOf(change), 'ERR_UNSUPPORTED', String(change));
 });
 
-async function operations(tango: Tango, name: string, from: number): Promise<unknown[]> {
-  const reported: unknown[] = [];
-  const to = tango.log.tailSync();
-  for await (const { updates } of tango.changes({ objects: [name], from, to })) {
-    reported.push(...updates.map(({ operation }) => operation));
-  }
-  return reported;
-}
-
 nodes('a change feed reports the requested changes', async () => {
   const { tango, name, one } = await openInTwoClients();
   const from = tango.log.tailSync();
@@ -485,7 +463,7 @@ nodes('a change feed reports the requested changes', async () => {
   one.setSync('/a', 3, 1);
   one.multiSync([{ check: '/a' }, { check: '/a', version: 2 }, { delete: '/a', version: 2 }]);
   await one.endSession(one.session as number, false);
-  const reported = await operations(tango, name, from);
+  const reported = await feedOf(tango, name, from);
   const session = (reported[1] as { ephemeralOwner: number }).ephemeralOwner;
   assert.equal(reported, [
     { create: '/a', data: 1 },

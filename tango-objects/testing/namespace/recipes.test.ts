@@ -1,4 +1,4 @@
-import * as assert from 'uvu/assert';
+/** Builds ZooKeeper's recipes from public calls only. examples/barrier.ts has barriers and membership. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
@@ -89,62 +89,6 @@ recipes('lock: clients hold the lock one at a time, in order', async () => {
   assert.equal(order, [0, 1, 2, 3, 4, 5, 6, 7, 8]);
   assert.equal(all[0].namespace.children('/lock'), []);
 });
-
-recipes(
-  'double barrier: all clients enter before any starts, and finish before any leaves',
-  async () => {
-    const COUNT = 3;
-    const all = await clients(COUNT, '/barrier');
-    const events: string[] = [];
-    const round = async ({ namespace }: Client, i: number): Promise<void> => {
-      const own = await namespace.create(`/barrier/${i}`, undefined, { ephemeral: true });
-      // The last client creates `/ready`. Counting children is not enough, because fast clients leave
-      // early.
-      if (namespace.children('/barrier').length === COUNT)
-        await namespace.create('/ready').catch(() => {});
-      if (namespace.exists('/ready') === undefined) await namespace.watchOnce('/ready', 'exists');
-      events.push('begins');
-      await new Promise((resolve) => setImmediate(resolve));
-      events.push('ends');
-      await namespace.delete(own);
-      while (namespace.children('/barrier').length > 0) {
-        await namespace.watchOnce('/barrier', 'children');
-      }
-      events.push('leaves');
-    };
-    await soon('the barrier opens', Promise.all(all.map(round)));
-    assert.is(events.lastIndexOf('ends') < events.indexOf('leaves'), true, events.join(' '));
-    assert.is(events.filter((one) => one === 'begins').length, COUNT);
-  },
-);
-
-recipes(
-  'group membership: members can be listed, and a watch reports joins and departures',
-  async () => {
-    const all = await clients(3, '/group');
-    const seen: string[] = [];
-    const follow = async (): Promise<void> => {
-      const { namespace } = all[0];
-      for await (const { type, path } of namespace.watch('/group', { recursive: true })) {
-        seen.push(`${type} ${path}`);
-        if (type === 'deleted') return;
-      }
-    };
-    const following = follow();
-    for (const [i, { namespace }] of all.slice(1).entries()) {
-      await namespace.create(`/group/m${i}`, { port: i }, { ephemeral: true });
-    }
-    const members = all[0].namespace.children('/group');
-    assert.equal(
-      members.map((name) => all[0].namespace.get(`/group/${name}`).data),
-      [{ port: 0 }, { port: 1 }],
-    );
-    await all[2].tango.close();
-    await soon('one has left', following);
-    assert.equal(seen, ['created /group/m0', 'created /group/m1', 'deleted /group/m1']);
-    assert.equal(all[1].namespace.children('/group'), ['m0']);
-  },
-);
 
 recipes('queue: each element is taken once, in order', async () => {
   const all = await clients(3, '/queue');

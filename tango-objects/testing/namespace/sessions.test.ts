@@ -12,7 +12,7 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
 import type { PeerScope } from '../processes/peer-worker.ts';
-import { heartbeats, LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { heartbeats, LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 const EPHEMERAL = { ephemeral: true };
@@ -279,10 +279,8 @@ for (const link of LINKS) {
     // Neither the entries that the client plays while closing nor its later calls may restart its
     // heartbeat.
     namespace.createSync('/later', 1, EPHEMERAL);
-    const { threads, views } = new LogMemory(tango.handle.buffers);
-    const incarnation = Math.floor((same.session as number) / 2 ** 20);
-    const places = Array.from({ length: threads.count }, (_, thread) => thread);
-    const place = places.find((thread) => threads.incarnation(thread) === incarnation) as number;
+    const { views } = new LogMemory(tango.handle.buffers);
+    const place = viewsOf(other).link.thread;
     const from = tango.log.tailSync();
     await other.close();
     assert.is(await codeOf(() => lock.acquire()), 'ERR_CLOSED');

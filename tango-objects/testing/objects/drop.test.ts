@@ -7,6 +7,7 @@ import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { feedOf } from '../support/readers.ts';
 import { attachScripted, commitOf, readOf, updateOf } from '../support/scripted-tango.ts';
 
 const OBJECTS = amount('OBJECTS', { short: 100, long: 1500 });
@@ -126,12 +127,7 @@ drop('history and feeds still show a dropped object', async () => {
   await counter.add(7);
   const other = await logs.attach(tango);
   assert.is((await (await other.at(before)).map<string, number>('m')).get('k'), 1);
-  const reported: unknown[] = [];
-  const to = await tango.sync();
-  for await (const { updates } of other.changes({ from: 0, to, objects: ['m'] })) {
-    reported.push(...updates.map(({ operation }) => operation));
-  }
-  assert.equal(reported, [{ set: 'k', value: 1 }, 7]);
+  assert.equal(await feedOf(other, 'm', 0), [{ set: 'k', value: 1 }, 7]);
 });
 
 drop('a commit that read a dropped object aborts', async () => {

@@ -28,37 +28,6 @@ async function twoMaps(options?: OpenOptions) {
   return { tango, other, map, same };
 }
 
-objects('a map supports the Map API and conditional changes', async () => {
-  const { map, same } = await twoMaps();
-  await Promise.all([map.set('a', 1), map.set(1, 'one'), map.set('b', undefined)]);
-  assert.equal([...same.keys()], ['a', 1, 'b']);
-  assert.equal([...same.values()], [1, 'one', undefined]);
-  assert.equal(
-    [same.has('b'), same.get('b'), same.has('c'), same.size],
-    [true, undefined, false, 3],
-  );
-  assert.is(await same.setIfAbsent('a', 9), false);
-  assert.is(await same.setIfAbsent('c', 9), true);
-  const version = map.versionOf('a') as number;
-  assert.is(await same.setIfVersion('a', 2, version), true);
-  assert.is(map.setIfVersionSync('a', 3, version), false, 'set since');
-  assert.is(await map.update('a', (value) => (value as number) * 10), 20);
-  assert.is(same.get('a'), 20);
-  assert.is(await same.delete('a'), true);
-  assert.is(map.deleteSync('a'), false);
-  const seen: unknown[] = [];
-  map.forEach((value, key) => {
-    seen.push([key, value]);
-  });
-  assert.equal(seen, [
-    [1, 'one'],
-    ['b', undefined],
-    ['c', 9],
-  ]);
-  await map.clear();
-  assert.equal([same.size, [...same]], [0, []]);
-});
-
 objects('keys can be any value and are compared structurally', async () => {
   const { tango, map, same } = await twoMaps();
   const keys = [

@@ -8,36 +8,22 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
-import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, codeOfSync } from '../../../shared-memory/testing/fixtures.ts';
 import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import { ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
 import { moduleUrl, Peer } from '../processes/peer.ts';
-import { heartbeats, OpenedLogs } from '../support/opened-logs.ts';
+import { expireSession, heartbeats, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
 
 const TIMEOUT_MS = 20_000;
 const logs = new OpenedLogs({ logBytes: 2 ** 20, link: 'direct', compaction: false });
 const expired = logs.suite('expired sessions');
 
-/**
- * Resolves to a function that ends the client's session, like a thread that detects a stall and dies before
- * announcing it.
- */
-async function expiryOf(tango: Tango): Promise<() => void> {
-  const { threads, views } = new LogMemory(tango.handle.buffers);
-  const { session } = await tango.namespace('to know the session');
-  const places = Array.from({ length: threads.count }, (_, thread) => thread);
-  const own = places.find((one) => threads.incarnation(one) === incarnationOf(session ?? 0));
-  assert.ok(own);
-  return () => void assert.ok(views.endSession(own, views.beats(own)));
-}
-
 async function opened(options = {}): Promise<{ tango: Tango; expire(): void }> {
   const tango = await logs.open(options);
-  return { tango, expire: await expiryOf(tango) };
+  return { tango, expire: () => expireSession(tango) };
 }
 
 expired('the next change of any kind is rejected, exactly once', async () => {
@@ -78,14 +64,12 @@ for (const who of ['another thread', 'the thread itself']) {
     const theirs = await other.lock('l');
     const counter = await tango.counter('c');
     const hold = await (await tango.lock('l')).acquire();
-    const { session } = await tango.namespace('to know the session');
     const { threads } = new LogMemory(tango.handle.buffers);
     // This table does not send notices.
     const views = new ViewTable(tango.handle.buffers.views);
-    const places = Array.from({ length: threads.count }, (_, thread) => thread);
-    const own = places.find((one) => threads.incarnation(one) === incarnationOf(session ?? 0));
+    const own = viewsOf(tango).link.thread;
     for (let i = 0; i < 3; i++) counter.addSync(1);
-    assert.ok(own !== undefined && views.endSession(own, views.beats(own)));
+    assert.ok(views.endSession(own, views.beats(own)));
     const notices = threads.notices();
     if (who === 'another thread') {
       assert.ok((await theirs.acquire()).isHeld);
@@ -218,7 +202,7 @@ expired('a lock request from a session that has just ended is retried', async ()
   await tango.lock('l');
   const client = logs.add(await attachScripted(tango.handle));
   const lock = await client.lock('l');
-  const expire = await expiryOf(client);
+  const expire = () => expireSession(client);
   for (const way of [() => lock.acquire(), () => lock.tryAcquire()]) {
     // Expire the session AFTER the thread has checked it.
     client.aroundAppend(FIRST_OBJECT_ID, { before: expire });

@@ -6,6 +6,7 @@ import { suite, type Test } from 'uvu';
 import type { Views } from '../../../runtime/objects/views.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { LINKS, openLight } from '../../../runtime/testing/in-thread-log.ts';
+import { assert } from '../../../shared-memory/assert.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { attach, open, Tango } from '../../tango.ts';
@@ -102,13 +103,17 @@ export function viewsOf(tango: Tango): Views {
 
 /** Waits for `count` heartbeats of a client that has a session. */
 export async function heartbeats(tango: Tango, count: number): Promise<void> {
-  const { memory, incarnation } = viewsOf(tango).client;
-  const threads = Array.from({ length: memory.threads.count }, (_, thread) => thread);
-  const own = threads.find(
-    (thread) => memory.threads.incarnation(thread) === incarnation,
-  ) as number;
+  const { client, link } = viewsOf(tango);
+  const beats = (): number => client.memory.views.beats(link.thread);
   for (let i = 0; i < count; i++) {
-    const seen = memory.views.beats(own);
-    await until('a heartbeat', () => memory.views.beats(own) !== seen);
+    const seen = beats();
+    await until('a heartbeat', () => beats() !== seen);
   }
+}
+
+/** Ends a client's session, like a thread that detects a stall and dies before it announces the end. */
+export function expireSession(tango: Tango): void {
+  const { client, link } = viewsOf(tango);
+  const { views } = client.memory;
+  assert(views.endSession(link.thread, views.beats(link.thread)), 'the session ends');
 }

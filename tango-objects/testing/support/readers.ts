@@ -1,4 +1,4 @@
-/** The kinds of reader that must decide commits alike. Each reads the counter `b` without cached verdicts. */
+/** Ways to read the log. The first three read the counter `b` without cached verdicts, and must agree. */
 import type { Tango } from '../../tango.ts';
 import { forgetVerdicts, type OpenedLogs } from './opened-logs.ts';
 
@@ -26,4 +26,17 @@ export async function inFeed(tango: Tango, from: number): Promise<number> {
     for (const { object, operation } of updates) if (object === 'b') sum += operation as number;
   }
   return sum;
+}
+
+/** Returns the operations on an object from position `from` onwards. */
+export async function feedOf(tango: Tango, name: string, from: number): Promise<unknown[]> {
+  const operations: unknown[] = [];
+  for await (const { updates } of tango.changes({
+    objects: [name],
+    from,
+    to: await tango.sync(),
+  })) {
+    for (const { operation } of updates) operations.push(operation);
+  }
+  return operations;
 }
