@@ -1,3 +1,7 @@
+/**
+ * The cost of a call must not depend on unrelated data. These tests count loaded entries, decoded bytes and
+ * requested states, with little and with much unrelated data.
+ */
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { EntryLoader } from '../../../runtime/objects/records/entry-loader.ts';

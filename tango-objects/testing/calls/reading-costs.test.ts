@@ -1,3 +1,4 @@
+/** The cost of a read must depend on the data that is read, and not on neighbouring data. */
 import * as assert from 'uvu/assert';
 import { PayloadCopy } from '../../../shared-memory/payload-copy.ts';
 import { inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';

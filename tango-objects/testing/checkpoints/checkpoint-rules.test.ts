@@ -1,3 +1,10 @@
+/**
+ * Tests each safety rule of checkpoints and trims (protocol.md#checkpoint): entries between a mark and its
+ * record, writers that do not announce their snapshot, and records whose parts precede them. `CASE=`
+ * selects tests by name.
+ *
+ * The objects are counters whose changes carry keys, so the sum shows which records took effect.
+ */
 import * as assert from 'uvu/assert';
 import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';

@@ -1,3 +1,7 @@
+/**
+ * Large states are encoded and restored incrementally, while the event loop runs and the objects keep
+ * changing.
+ */
 import * as assert from 'uvu/assert';
 import { detachedObject } from '../../../runtime/objects/base/detached-binding.ts';
 import {

@@ -1,3 +1,7 @@
+/**
+ * Tests, in every storage location, the job calls that need workers: groups, limits, results and the ways to
+ * end an attempt, with a killed thread, a checkpoint, history, a feed and a restart.
+ */
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';

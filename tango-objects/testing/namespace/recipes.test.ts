@@ -1,4 +1,5 @@
 /** Builds ZooKeeper's recipes from public calls only. examples/barrier.ts has barriers and membership. */
+import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';

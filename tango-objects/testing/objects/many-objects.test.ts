@@ -1,3 +1,4 @@
+/** Many objects with few changes each must cost nothing while they are idle. */
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { idlePolls } from '../support/call-counts.ts';

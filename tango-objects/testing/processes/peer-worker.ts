@@ -1,3 +1,4 @@
+/** The process or thread behind a Peer. It runs the functions that the test sends as source text. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { parentPort } from 'node:worker_threads';
 import type { Tango } from 'tangolog';

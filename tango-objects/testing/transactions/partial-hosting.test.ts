@@ -1,3 +1,7 @@
+/**
+ * Tests threads that host only some objects (protocol.md#commit). A commit may have read objects that a
+ * thread does not host, and its writer may be dead. Every thread must still reach the same decision.
+ */
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
