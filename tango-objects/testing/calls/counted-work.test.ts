@@ -1,6 +1,6 @@
 /**
- * The cost of a call must not depend on unrelated data. These tests count loaded entries, decoded bytes and
- * requested states, with little and with much unrelated data.
+ * The cost of a call must not depend on other data. These tests count loaded entries, decoded bytes and
+ * requested states, with little and with much other data.
  */
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';

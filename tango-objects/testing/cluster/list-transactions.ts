@@ -4,11 +4,12 @@
  */
 
 import type { Random } from '../../../actors/simulation/random.ts';
-import { TangoError } from '../../../common/tango-error.ts';
+import type { TangoError } from '../../../common/tango-error.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
 import type { ListOperation, Transaction } from '../checkers/list-transaction.ts';
+import { isTangoError } from '../stress/object-client.ts';
 
 const LISTS = 4;
 const OPERATIONS_MAX = 3;
@@ -122,7 +123,7 @@ const FAULTS = [
 ];
 
 function checkIsFault(error: unknown): asserts error is TangoError {
-  if (error instanceof TangoError && FAULTS.includes(error.code)) return;
+  if (isTangoError(error) && FAULTS.includes(error.code)) return;
   throw error;
 }
 
