@@ -57,27 +57,17 @@ compare('sorts significant differences first and those with too few repeats last
     rate_per_s: 1000 + trial.repeat,
     latency_p50_us: (10 + trial.repeat) * factor,
     latency_p99_us: (20 + trial.repeat / 10) * factor,
+    gap_median_ms: (20 + trial.repeat / 10) * factor ** 2,
+    gap_max_ms: (30 + trial.repeat / 10) * factor ** 3,
     // Only one trial had enough operations for this percentile.
     ...(trial.repeat === 1 && { latency_p999_us: 30 * factor ** 9 }),
   });
   const [a, b] = [1, 1.05].map((factor) => changed(A, (trial) => figures(trial, factor)));
   const found = comparePoints(commonPoints(a, b)).filter(({ point }) => point.knobs.clients === 1);
-  assert.equal(
-    found.map(({ metric }) => metric),
-    ['latency_p99_us', 'latency_p50_us', 'rate_per_s', 'latency_p999_us'],
+  assert.is(
+    found.map(({ metric }) => metric).join(' '),
+    'gap_max_ms gap_median_ms latency_p99_us latency_p50_us rate_per_s latency_p999_us',
   );
-});
-
-compare('compares the median and the maximum gap after a failure', async () => {
-  const failover = (seed: number) =>
-    changed(syntheticRun({ ...SHAPE, workload: 'failover' }, seed).file, ({ figures, repeat }) => ({
-      ...figures,
-      gap_median_ms: 20 * seed + repeat,
-      gap_max_ms: 30 * seed + repeat,
-    }));
-  const { lines } = await compared(failover(1), failover(2));
-  assert.match(lines.join('\n'), /^gap median +2\d\.\d ms +4\d\.\d ms +1\.\d+ \(/m);
-  assert.match(lines.join('\n'), /^gap max +3\d\.\d ms +6\d\.\d ms +1\.\d+ \(/m);
 });
 
 compare('names a metric that some trials lack', async () => {

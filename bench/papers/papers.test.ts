@@ -30,23 +30,14 @@ papers('defines every experiment with valid sweeps, experiments and modelled poi
   for (const experiment of paperExperiments) {
     const { name, sweep = [], experiments = [], model } = experiment;
     for (const one of experiments) assert.ok(findExperiment(one), `${name}: ${one}`);
+    const isPublished = paperValues.some((series) => series.experiment === name);
+    assert.is(isPublished, name !== 'T13', `${name}: only T13 has no published values`);
     const points = await pointsOf(sweep);
     assert.is(new Set(points.map((point) => JSON.stringify(point))).size, sweep.length, name);
     const planned = planModel(experiment, false);
     assert.ok(planned.every(({ paper = 1 }) => paper > 0) && (!model || planned.length > 0), name);
   }
 });
-
-papers(
-  'has published values for every experiment except T13, which the paper did not measure',
-  () => {
-    const measured = new Set(paperValues.map(({ experiment }) => experiment));
-    assert.equal(
-      NAMES.filter((name) => !measured.has(name)),
-      ['T13'],
-    );
-  },
-);
 
 papers('has unique curves that are sorted by x and have known units', () => {
   const seen = new Set<string>();

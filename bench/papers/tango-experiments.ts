@@ -244,8 +244,9 @@ export const tangoExperiments: readonly PaperExperiment[] = [
     model: {
       parameters: TANGO,
       load:
-        `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys. Lock requests cost as much as other messages. ` +
-        'While a client waits for a lock, it runs other transactions, except in the variant "one by one".',
+        `${IN_FLIGHT_NOTE} Each map has 100,000 uniform keys. Lock requests cost as much as other ` +
+        'messages. While a client waits for a lock, it runs other transactions, except in the variant ' +
+        '"one by one".',
       series: [
         { series: 'Tango', at: (percent) => throughputOf(crossMapWrites(percent)) },
         {

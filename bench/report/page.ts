@@ -156,7 +156,12 @@ function show({ name, scale, ticks }: Axis, value: CurvePoint['x']): string {
 function tooltipOf({ x, y }: Panel, row: CurvePoint & { readonly name: string }): string {
   const { name, title, min = row.y, max = row.y } = row;
   const spread = min === max ? '' : `Repeats: ${show(y, min)} to ${show(y, max)}`;
-  const values = [`${x.label}: ${show(x, row.x)}`, `${y.label}: ${show(y, row.y)}`, spread];
+  // Omit an explanation in parentheses, which would make the tooltip wider than the panel.
+  const values = [
+    `${x.label.replace(/ \(.*/, '')}: ${show(x, row.x)}`,
+    `${y.label}: ${show(y, row.y)}`,
+    spread,
+  ];
   return [name, title, ...values].filter(Boolean).join('\n');
 }
 

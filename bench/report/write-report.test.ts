@@ -156,23 +156,33 @@ const FLAGS = [
   ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
 ];
 
-onlyIf(chromium !== undefined, report)(
-  'is drawn by Chromium without console messages',
-  async () => {
-    const folder = temporaryDirectory();
-    const path = join(folder, 'report.html');
-    writeFileSync(path, await reportOf(syntheticRun(shapes.failover)));
-    const args = [...FLAGS, `--user-data-dir=${folder}`, '--dump-dom', pathToFileURL(path).href];
-    const options = { timeout: 300_000, maxBuffer: 2 ** 26 };
-    const { stdout, stderr } = await promisify(execFile)(chromium ?? '', args, options);
-    assert.is(
-      stdout.match(/<g aria-label="tip"/g)?.length,
-      4,
-      'one chart of each section is drawn',
-    );
-    assert.match(stdout, '>sequencer killed</text>');
-    assert.not.match(stderr, /CONSOLE/);
-  },
-);
+/** Resolves to the DOM after the scripts have run (`stdout`), and to the browser's log (`stderr`). */
+function open(page: string) {
+  const folder = temporaryDirectory();
+  const path = join(folder, 'report.html');
+  writeFileSync(path, page);
+  const args = [...FLAGS, `--user-data-dir=${folder}`, '--dump-dom', pathToFileURL(path).href];
+  return promisify(execFile)(chromium ?? '', args, { timeout: 300_000, maxBuffer: 2 ** 26 });
+}
+
+const inBrowser = onlyIf(chromium !== undefined, report);
+
+inBrowser('is drawn without console messages', async () => {
+  const { stdout, stderr } = await open(await reportOf(syntheticRun(shapes.failover)));
+  assert.is(stdout.match(/<g aria-label="tip"/g)?.length, 4, 'one chart of each section is drawn');
+  assert.match(stdout, '>sequencer killed</text>');
+  assert.not.match(stderr, /CONSOLE/);
+});
+
+inBrowser('fits the width of a phone even with a very long word', async () => {
+  const knobs = { clients: [1, 2], store: ['tangolog', 'x'.repeat(200)] };
+  const page = (await reportOf(syntheticRun({ workload: 'objects', knobs, repeats: 1 })))
+    .replace(/<meta http-equiv[^>]+>/, '')
+    .replace('<body>', '<body style="width: 360px">');
+  const { stdout } = await open(
+    `${page}<script>document.title = document.body.scrollWidth</script>`,
+  );
+  assert.match(stdout, '<title>360</title>');
+});
 
 report.run();

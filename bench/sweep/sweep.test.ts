@@ -44,14 +44,7 @@ function sweepOf(points: readonly Knobs[], repeats = 1): Plan {
   };
 }
 
-interface Ended {
-  readonly code: number;
-  readonly text: string;
-  readonly progress: string;
-  readonly run: RunFile;
-}
-
-async function run(plan: Plan, context: SweepContext = {}): Promise<Ended> {
+async function run(plan: Plan, context: SweepContext = {}) {
   const said = { text: '', progress: '' };
   const sweep = { ...plan, folder: await ResultsFolder.create(out) };
   const done = runSweep(sweep, {
@@ -62,7 +55,8 @@ async function run(plan: Plan, context: SweepContext = {}): Promise<Ended> {
     ...context,
   });
   const { exitCode: code } = await within(SWEEP_MS_MAX, 'the sweep', done);
-  return { code, ...said, run: JSON.parse(readFileSync(join(out, 'run.json'), 'utf8')) };
+  const file: RunFile = JSON.parse(readFileSync(join(out, 'run.json'), 'utf8'));
+  return { code, ...said, run: file };
 }
 
 sweeps('writes every trial to the folder, and prints the medians of all points', async () => {
