@@ -1,8 +1,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../common/tango-error.ts';
+import type { TangoError } from '../common/tango-error.ts';
 import { Flight } from '../shared-memory/flight.ts';
 import { inLongRun } from '../shared-memory/testing/amounts.ts';
+import { errorOf } from '../shared-memory/testing/fixtures.ts';
 import { inFlight } from '../shared-memory/testing/flights.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
 import { ThreadState } from '../shared-memory/thread-table-layout.ts';
@@ -138,15 +139,6 @@ function bench(...behaviours: Behaviour[]): Bench {
   return made;
 }
 
-async function failed(promise: Promise<unknown>): Promise<TangoError> {
-  const thrown = await within(DEADLINE_MS, 'a rejection', promise).then(
-    () => undefined,
-    (error: unknown) => error,
-  );
-  assert.instance(thrown, TangoError);
-  return thrown as TangoError;
-}
-
 /** Returns the number of workers that keep this process alive. */
 function workers(): number {
   return process.getActiveResourcesInfo().filter((one) => one === 'Worker').length;
@@ -280,7 +272,7 @@ actorSystem('rejects a failed start even while a replacement is pending', async 
   const one = bench('serve', 'exit', 'serve');
   one.whenReplaceable = (_thread, closing) =>
     new Promise((resolve) => closing.addEventListener('abort', () => resolve()));
-  await failed(within(DEADLINE_MS, 'the start', one.start()));
+  await errorOf(within(DEADLINE_MS, 'the start', one.start()));
   assert.is(workers(), 0);
 });
 
@@ -377,7 +369,7 @@ inLongRun(actorSystem)('terminates a thread that does not stop when asked', asyn
 actorSystem('leaves nothing behind when a thread throws at its start', async () => {
   const before = workers();
   const one = bench('serve', 'throw', 'serve');
-  const error = await failed(one.start());
+  const error = await errorOf(one.start());
   assert.match(error.message, 'tangolog actors 1');
   assert.match((error.cause as Error | undefined)?.message ?? 'no cause', 'broken on purpose');
   for (const thread of [0, 1, 2]) assert.is(one.state(thread), ThreadState.EXITED);
@@ -386,7 +378,7 @@ actorSystem('leaves nothing behind when a thread throws at its start', async () 
 
 actorSystem('leaves nothing behind when a thread exits at its start', async () => {
   const one = bench('exit', 'serve');
-  const error = await failed(one.start());
+  const error = await errorOf(one.start());
   assert.is(error.code, 'ERR_ACTOR_EXITED');
   assert.match(error.message, 'tangolog actors 0');
   for (const thread of [0, 1]) assert.is(one.state(thread), ThreadState.EXITED);
@@ -394,7 +386,7 @@ actorSystem('leaves nothing behind when a thread exits at its start', async () =
 
 actorSystem('fails to start with an entry that does not exist', async () => {
   const one = bench('serve');
-  const error = await failed(one.start(new URL('./no-such-worker.js', import.meta.url)));
+  const error = await errorOf(one.start(new URL('./no-such-worker.js', import.meta.url)));
   // The entry file is missing if an application has bundled the package.
   assert.is(error.code, 'ERR_UNSUPPORTED');
   assert.is.not(one.state(0), ThreadState.ALIVE);

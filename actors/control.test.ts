@@ -4,6 +4,7 @@ import { MessageChannel, Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../common/tango-error.ts';
+import { errorOf } from '../shared-memory/testing/fixtures.ts';
 import { within } from '../shared-memory/testing/within.ts';
 import { type Controlled, connectControl, exposeControl } from './control.ts';
 
@@ -14,7 +15,7 @@ const control = suite('control');
 const methods = {
   add: (a: number, b: number) => a + b,
   later: async (text: string) => {
-    await new Promise((resolve) => setTimeout(resolve, 1));
+    await new Promise((resolve) => setImmediate(resolve));
     return text.toUpperCase();
   },
   echo: (text: string) => text,
@@ -67,15 +68,6 @@ function connect(): Line {
   const line = new Line();
   lines.push(line);
   return line;
-}
-
-async function errorOf(promise: Promise<unknown>): Promise<TangoError> {
-  const thrown = await within(DEADLINE_MS, 'a rejection', promise).then(
-    () => undefined,
-    (error: unknown) => error,
-  );
-  assert.instance(thrown, TangoError);
-  return thrown as TangoError;
 }
 
 control.after.each(() => {
@@ -153,7 +145,7 @@ control('rejects a call of an unknown method', async () => {
 control('rejects pending and later calls once the thread has exited', async () => {
   const line = connect();
   const pending = [line.calls.never(), line.calls.never()];
-  setTimeout(line.exit, 1);
+  setImmediate(line.exit);
   for (const one of pending) {
     const error = await errorOf(one);
     assert.is(error.code, 'ERR_ACTOR_EXITED');

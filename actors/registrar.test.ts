@@ -2,8 +2,9 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../common/tango-error.ts';
+import type { TangoError } from '../common/tango-error.ts';
 import { Flight } from '../shared-memory/flight.ts';
+import { codeOf } from '../shared-memory/testing/fixtures.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
 import { ThreadState } from '../shared-memory/thread-table-layout.ts';
 import { sequencerActor } from './actor-ids.ts';
@@ -62,15 +63,6 @@ function dial(address: SocketAddress, ...says: (string | Buffer)[]) {
 
 function register(address: SocketAddress, onClosed = (): void => {}): Promise<Attachment> {
   return soon('a registration', Attachment.register(address, onClosed));
-}
-
-async function codeOf(promise: Promise<unknown>): Promise<string> {
-  try {
-    await promise;
-    return 'no error';
-  } catch (error) {
-    return error instanceof TangoError ? error.code : `not a TangoError: ${error}`;
-  }
 }
 
 registering.after.each(async () => {

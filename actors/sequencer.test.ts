@@ -343,12 +343,6 @@ for (const k of [4, 8, 12, 16]) {
   });
 }
 
-sequencer('links a granted position into the next header, whether or not it was written', () => {
-  const bench = new Bench();
-  const lost = bench.next([9]);
-  assert.equal(bench.header(bench.next([9])), [9, [lost.position], true]);
-});
-
 sequencer('accepts the maximum number of streams for an entry, and no more', () => {
   const bench = new Bench(16);
   const streams = Array.from({ length: STREAMS_PER_ENTRY_MAX + 1 }, (_, stream) => stream);

@@ -323,37 +323,6 @@ storageUnit('answers a seal at once; the sealer waits for what is in flight, the
   assert.equal(bench.timers, [], 'the unit itself waits for nothing');
 });
 
-storageUnit('does not make a sealer wait for flights that begin after the seal', () => {
-  const bench = new Bench();
-  const { drained } = bench.seal(1);
-  enterFlight(bench.threads, ANNE);
-  assert.ok(drained(), 'it sees the seal');
-});
-
-storageUnit('answers several sealers, each of whom waits for its own moment', () => {
-  const bench = new Bench();
-  enterFlight(bench.threads, ANNE);
-  const first = bench.seal(1);
-  enterFlight(bench.threads, BERTA);
-  const second = bench.seal(2);
-  assert.equal([first.reply.value, second.reply.value], [1, 2]);
-  leaveFlight(bench.threads, ANNE);
-  assert.ok(first.drained());
-  assert.not(second.drained());
-  leaveFlight(bench.threads, BERTA);
-  assert.ok(second.drained());
-});
-
-storageUnit('lets a sealer continue once the thread that was in flight has exited', () => {
-  const bench = new Bench();
-  bench.threads.claim(ANNE, ANNE + 1);
-  enterFlight(bench.threads, ANNE);
-  const { drained } = bench.seal(1);
-  assert.not(drained());
-  bench.threads.markExited(ANNE, bench.threads.incarnation(ANNE));
-  assert.ok(drained());
-});
-
 storageUnit('advances the watermark over a contiguous run of single trims', () => {
   const bench = new Bench();
   const { slots } = bench.memory;

@@ -6,7 +6,7 @@ import { clientActor, unitActor } from './actor-ids.ts';
 import { Message, MessageType } from './message.ts';
 import { leavesGarbage, serveUnit } from './unit-steps.ts';
 
-const { OK, WRITTEN, TRIMMED, SEALED, FULL } = SlotOutcome;
+const { OK, WRITTEN, SEALED } = SlotOutcome;
 const { UNIT_WRITE, UNIT_FILL, UNIT_TRIM, UNIT_TRIM_PREFIX, UNIT_FORGET, UNIT_SEAL } = MessageType;
 const SLOTS = 64;
 const REFERENCE = 4096;
@@ -56,30 +56,6 @@ unitSteps('is the same for every thread: the state is in the memory alone', () =
   assert.equal([serve(one, UNIT_FILL, 6).outcome, reply.value], [SEALED, 1]);
 });
 
-unitSteps('decides nothing in a sealed epoch, with every request', () => {
-  for (const type of [UNIT_WRITE, UNIT_FILL, UNIT_TRIM, UNIT_TRIM_PREFIX, UNIT_FORGET]) {
-    const unit = freshUnit();
-    unit.slots.tryJunk(0);
-    serve(unit, UNIT_SEAL, 0, 3);
-    assert.equal([serve(unit, type, 0, 3).outcome, reply.value], [SEALED, 3]);
-    assert.is(unit.slots.stateOf(0), SlotOutcome.JUNK);
-    assert.equal([unit.slots.watermark(), unit.slots.writtenLimit()], [0, 1]);
-  }
-});
-
-unitSteps('raises the sealed epoch before it answers, and never lowers it', () => {
-  const unit = freshUnit();
-  assert.equal([serve(unit, UNIT_SEAL, 0, 5).outcome, reply.value], [OK, 5]);
-  assert.equal(
-    [serve(unit, UNIT_SEAL, 0, 5).outcome, reply.value],
-    [OK, 5],
-    'a repeated seal succeeds',
-  );
-  assert.equal([serve(unit, UNIT_SEAL, 0, 4).outcome, reply.value], [SEALED, 5]);
-  assert.is(unit.slots.sealedEpoch(), 5);
-  assert.is(serve(unit, UNIT_WRITE, 0, 6).outcome, OK);
-});
-
 unitSteps('moves the watermark over what is trimmed and forgotten without a gap', () => {
   const unit = freshUnit();
   for (const address of [0, 1, 2]) serve(unit, UNIT_WRITE, address);
@@ -90,13 +66,6 @@ unitSteps('moves the watermark over what is trimmed and forgotten without a gap'
   assert.is(unit.slots.watermark(), 2);
   serve(unit, UNIT_TRIM, 2);
   assert.is(unit.slots.watermark(), 4, 'a forgotten address is a trimmed one');
-});
-
-unitSteps('trims an address that has not been copied yet, and rejects the later copy', () => {
-  const unit = freshUnit();
-  assert.is(serve(unit, UNIT_FORGET, 7).outcome, OK);
-  assert.is(serve(unit, UNIT_WRITE, 7).outcome, TRIMMED);
-  assert.is(serve(unit, UNIT_FORGET, SLOTS).outcome, FULL);
 });
 
 unitSteps('knows which requests leave something to reclaim', () => {

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../shared-memory/testing/amounts.ts';
 import { enterFlight, inFlight } from '../shared-memory/testing/flights.ts';
-import { until, within } from '../shared-memory/testing/within.ts';
+import { sleep, until, within } from '../shared-memory/testing/within.ts';
 import {
   allocateThreadTable,
   type ThreadIndex,
@@ -16,6 +16,8 @@ import { newAddress, type SocketAddress } from './local-socket.ts';
 import { MonitorConnection, type MonitorLocation, watchThreads } from './watch.ts';
 
 const DEADLINE_MS = 10_000;
+/** How long to watch for an event that must not occur. A slow machine cannot make such a check fail. */
+const QUIET_MS = 100;
 const THREADS = 6;
 const { FREE, ALIVE, EXITED } = ThreadState;
 
@@ -23,11 +25,14 @@ const watching = suite('watch');
 
 /**
  * A thread that runs the monitor, or is watched, until it is terminated. It posts a message when it has
- * started, and sends a heartbeat once it has introduced itself.
+ * started, and sends a heartbeat once it has introduced itself. A busy thread then blocks forever.
  */
 const THREAD = `
   const { parentPort, workerData } = require('node:worker_threads');
-  const { watch, table, address, buffer, thread, incarnation, busy } = workerData;
+  const { watch, table, address, buffer, heard, thread, incarnation, busy } = workerData;
+  require('node:diagnostics_channel').subscribe('net.server.socket', ({ socket }) => {
+    socket.once('data', () => Atomics.add(heard, 0, 1));
+  });
   setInterval(() => {}, 1 << 30);
   (async () => {
     const { MonitorConnection, watchThreads } = await import(watch);
@@ -35,12 +40,11 @@ const THREAD = `
     const place = { address, threads: new ThreadTable(buffer), monitor: 0 };
     if (thread === undefined) await watchThreads(place);
     else globalThis.watched = new MonitorConnection(place, thread, incarnation);
-    if (thread !== undefined) {
-      globalThis.watched.introduced.then(() => new ThreadTable(buffer).beat(thread));
-    }
+    globalThis.watched?.introduced.then(() => {
+      place.threads.beat(thread);
+      while (busy);
+    });
     parentPort.on('message', () => globalThis.watched.leave());
-    // Connected first; then it can only be ended from outside.
-    if (busy) setTimeout(() => { for (;;); }, 100);
     parentPort.postMessage('begun');
   })();`;
 
@@ -60,13 +64,16 @@ interface Bench {
   readonly buffer: SharedArrayBuffer;
   readonly table: ThreadTable;
   readonly place: MonitorLocation;
+  /** Counts the connections on which a monitor's thread has received data. */
+  readonly heard: Int32Array;
 }
 
 function fresh(): Bench {
   const buffer = allocateThreadTable(THREADS);
   const address = newAddress();
   const table = new ThreadTable(buffer);
-  return { address, buffer, table, place: { address, threads: table, monitor: MONITOR } };
+  const heard = new Int32Array(new SharedArrayBuffer(4));
+  return { address, buffer, table, heard, place: { address, threads: table, monitor: MONITOR } };
 }
 
 async function start(workerData: object): Promise<Worker> {
@@ -82,10 +89,10 @@ async function start(workerData: object): Promise<Worker> {
 
 /** Starts a monitor, replacing the previous one if there is one. */
 function monitor(bench: Bench): Promise<Worker> {
-  const { address, buffer, table } = bench;
+  const { address, buffer, table, heard } = bench;
   table.release(MONITOR);
   claim(bench, MONITOR);
-  return start({ address, buffer });
+  return start({ address, buffer, heard });
 }
 
 /** Returns the path at which the current monitor listens. */
@@ -105,9 +112,18 @@ function watched(bench: Bench, thread: ThreadIndex, busy = false): Promise<Worke
   return start({ address, buffer, thread, incarnation: claim(bench, thread), busy });
 }
 
-/** Waits long enough for an unwanted event to occur. */
-function aWhile(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 100));
+function untilHeard({ heard }: Bench, connections: number): Promise<void> {
+  return until('the introductions', () => Atomics.load(heard, 0) >= connections);
+}
+
+/** Waits until the monitor has handled the earlier events, by letting another thread come and go. */
+async function untilMonitorIsIdle(bench: Bench): Promise<void> {
+  const last = THREADS - 1;
+  const own = new MonitorConnection(bench.place, last, claim(bench, last));
+  await within(DEADLINE_MS, 'the introduction', own.introduced);
+  own.leave();
+  await until('the exit is detected', () => bench.table.state(last) === EXITED);
+  bench.table.release(last);
 }
 
 watching.after.each(async () => {
@@ -120,7 +136,7 @@ watching('marks a thread that was terminated, and no other', async () => {
   await monitor(bench);
   const victim = await watched(bench, 2);
   await watched(bench, 3);
-  await aWhile();
+  await untilHeard(bench, 2);
   assert.equal([bench.table.state(2), bench.table.state(3)], [ALIVE, ALIVE]);
   await victim.terminate();
   await until('its death is known', () => bench.table.state(2) === EXITED);
@@ -131,7 +147,8 @@ watching('marks a thread whose event loop was always blocked', async () => {
   const bench = fresh();
   await monitor(bench);
   const victim = await watched(bench, 2, true);
-  await new Promise((resolve) => setTimeout(resolve, 200));
+  await until('the thread blocks', () => bench.table.heartbeat(2) > 0);
+  await untilMonitorIsIdle(bench);
   assert.is(bench.table.state(2), ALIVE);
   await victim.terminate();
   await until('its death is known', () => bench.table.state(2) === EXITED);
@@ -142,7 +159,7 @@ watching('clears the flight of a dead thread, and wakes sleeping threads', async
   const { table } = bench;
   await monitor(bench);
   const victim = await watched(bench, 2);
-  await aWhile();
+  await untilHeard(bench, 1);
   enterFlight(table, 2);
   claim(bench, 4);
   const sleep = table.sleepAsync(4, table.prepareToSleep(4), DEADLINE_MS);
@@ -157,14 +174,14 @@ watching('marks only the incarnation that died, not the next thread at its index
   const { table } = bench;
   await monitor(bench);
   const victim = await watched(bench, 2);
-  await aWhile();
+  await untilHeard(bench, 1);
   // The owner was faster, and has given the index to another thread.
   const before = table.incarnation(2);
   assert.ok(table.markExited(2, before));
   table.release(2);
   const next = claim(bench, 2);
   await victim.terminate();
-  await aWhile();
+  await untilMonitorIsIdle(bench);
   assert.equal([table.state(2), table.incarnation(2)], [ALIVE, next]);
   assert.not(table.isAlive(before));
 });
@@ -184,7 +201,7 @@ watching('reconnects to the current monitor until it has left', async () => {
     if (expected < 3) sockets.pop()?.destroy();
   }
   own.leave();
-  await aWhile();
+  await sleep(QUIET_MS);
   assert.is(connections, 3);
   server.close();
 });
@@ -193,11 +210,11 @@ watching('treats a thread that leaves as gone', async () => {
   const bench = fresh();
   await monitor(bench);
   const leaver = await watched(bench, 2);
-  await aWhile();
+  await untilHeard(bench, 1);
   leaver.postMessage('leave');
   await until('the exit is detected', () => bench.table.state(2) === EXITED);
   bench.table.release(2);
-  await aWhile();
+  await untilMonitorIsIdle(bench);
   assert.is(bench.table.state(2), FREE, 'the thread has not reconnected');
 });
 
@@ -207,23 +224,21 @@ inLongRun(watching)(
     const bench = fresh();
     const victims = [await watched(bench, 2), await watched(bench, 3)];
     const own = new MonitorConnection(bench.place, 4, claim(bench, 4));
-    await aWhile();
     const first = await monitor(bench);
-    await aWhile();
+    await untilHeard(bench, 3);
     await victims[0].terminate();
     await until('the first monitor knows', () => bench.table.state(2) === EXITED);
     for (let round = 0; round < 2; round++) {
       const dying = round === 0 ? first : workers[workers.length - 1];
       await dying.terminate();
-      await aWhile();
       assert.is(
         bench.table.state(3),
         ALIVE,
         'the death of a monitor does not affect other threads',
       );
       await monitor(bench);
+      await untilHeard(bench, 5 + 2 * round);
     }
-    await aWhile();
     await victims[1].terminate();
     await until('the third monitor knows', () => bench.table.state(3) === EXITED);
     assert.is(bench.table.state(4), ALIVE);
@@ -238,7 +253,7 @@ watching(
     const bench = fresh();
     const { table } = bench;
     const victim = await watched(bench, 2);
-    await aWhile();
+    await sleep(QUIET_MS);
     assert.is(table.heartbeat(2), 0, 'no monitor listens yet');
     await watchThreads(bench.place);
     // The monitor runs on this event loop, which is blocked from the introduction until the death.
@@ -303,10 +318,10 @@ watching('ignores peers without the secret, and survives arbitrary input', async
     socket.write(`${line}\n`);
     await within(DEADLINE_MS, 'the close of an unauthorized connection', ended);
   }
-  await aWhile();
+  await untilMonitorIsIdle(bench);
   assert.is(bench.table.state(2), ALIVE);
   const victim = await watched(bench, 3);
-  await aWhile();
+  await until('the introduction', () => bench.table.heartbeat(3) > 0);
   await victim.terminate();
   await until('it still watches', () => bench.table.state(3) === EXITED);
 });

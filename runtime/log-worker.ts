@@ -10,11 +10,11 @@ import type { ActorId } from '../actors/message.ts';
 import { ioThread } from '../actors/placement.ts';
 import { serveTables } from '../actors/table-registry.ts';
 import { MonitorConnection, monitorLocation, watchThreads } from '../actors/watch.ts';
-import type { Flight } from '../shared-memory/flight.ts';
 import { NO_THREAD } from '../shared-memory/thread-table.ts';
 import type { BackendThreadData } from './backends/backend.ts';
 import { loadBackendActor, startBackendWatch } from './backends/backend-thread.ts';
 import type { ClientTimes } from './log/client-options.ts';
+import type { ActorThread } from './log/thread-client.ts';
 
 export interface LogThreadData extends ActorThreadData {
   readonly times: ClientTimes;
@@ -48,13 +48,14 @@ async function start(): Promise<void> {
   const housekeeping = isHousekeeper ? await import('./recovery/housekeeper.ts') : undefined;
   if (isHousekeeper) await startBackendWatch(data.backend, memory, data.times);
   const backendActor =
-    isBackendThread && data.backend ? await loadBackendActor(data.backend, data) : undefined;
+    isBackendThread && data.backend ? await loadBackendActor(data.backend) : undefined;
   const hasClient = isHousekeeper || isBackendThread;
   const fileReader =
     hasClient && memory.sizes.hasWindow ? await import('./store/file-reader.ts') : undefined;
   runActorThread(data, (memory, flight) => {
     fileReader?.readFromStore(memory);
-    const hosted = backendActor?.(memory, flight) ?? actorsOn(memory, flight, housekeeping);
+    const on = { thread: data.thread, times: data.times, memory, flight };
+    const hosted = backendActor?.(on) ?? actorsOn(on, housekeeping);
     return { ...hosted, watched: registered.then(() => hosted.watched) };
   });
 }
@@ -64,14 +65,13 @@ async function start(): Promise<void> {
  * `adopt` creates a storage unit or sequencer that has been assigned to this thread.
  */
 function actorsOn(
-  memory: LogMemory,
-  flight: Flight,
+  on: ActorThread,
   housekeeping: typeof import('./recovery/housekeeper.ts') | undefined,
 ): HostedActors {
-  const { thread, times } = data;
+  const { thread, memory } = on;
   const adopt = (id: ActorId): Actor | undefined =>
     clientThreadOf(id) === NO_THREAD ? adoptedActor(memory, id, thread) : undefined;
-  const housekeeper = housekeeping?.housekeeperOn(thread, memory, flight, times);
+  const housekeeper = housekeeping?.housekeeperOn(on);
   if (housekeeper === undefined) return { specs: [], adopt };
   // With a shared store, the event loop must stay free for the watch over the other processes.
   const servesIo = memory.sizes.isShared === true;

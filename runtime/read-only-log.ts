@@ -4,7 +4,7 @@ import { TangoError } from '../common/tango-error.ts';
 import { humanise } from '../common/text/numbers.ts';
 import type { ReportProgress } from '../common/text/progress.ts';
 import { assert } from '../shared-memory/assert.ts';
-import { ReadOnlyBackend } from './backends/read-only-backend.ts';
+import { ReadOnlyBackend } from './backends/memory-backend.ts';
 import { Snapshot } from './objects/history/history.ts';
 import { isTrimmedError } from './objects/records/entry-loader.ts';
 import { openWith } from './open.ts';

@@ -5,9 +5,10 @@ import { LatestProjection } from '../actors/layout-store.ts';
 import { capacityOf, LogMemory } from '../actors/log-memory.ts';
 import { Message, MessageType } from '../actors/message.ts';
 import { SequencerHandler } from '../actors/sequencer.ts';
-import { TangoError } from '../common/tango-error.ts';
+import type { TangoError } from '../common/tango-error.ts';
 import { someOf } from '../shared-memory/testing/amounts.ts';
-import { within } from '../shared-memory/testing/within.ts';
+import { errorOf } from '../shared-memory/testing/fixtures.ts';
+import { until, within } from '../shared-memory/testing/within.ts';
 import type { EntriesOptions } from './entries.ts';
 import type { LogEntry, Position } from './log/log-entry.ts';
 import type { OpenOptions } from './options/open-options.ts';
@@ -41,19 +42,10 @@ function withinDeadline<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
 }
 
-async function failed(promise: Promise<unknown>): Promise<TangoError> {
-  const thrown = await withinDeadline('a rejection', promise).then(
-    () => undefined,
-    (error: unknown) => error,
-  );
-  assert.instance(thrown, TangoError);
-  return thrown as TangoError;
-}
-
 /** Asserts that every call, whether async or blocking, fails with the error `code`. */
 async function assertFails(code: string, ...calls: (() => unknown)[]): Promise<void> {
   for (const call of calls) {
-    const error = await failed(new Promise((resolve) => resolve(call())));
+    const error = await errorOf(call);
     assert.is(error.code, code, `${call}: ${error.message}`);
   }
 }
@@ -122,7 +114,7 @@ sharedLog('rejects an invalid position in every call, and appends nothing', asyn
       () => log.stream(1, position),
     );
   }
-  const error = await failed(log.read(-1));
+  const error = await errorOf(log.read(-1));
   assert.match(error.message, /position.*from 0 to 9007199254740991.*position=-1/);
   assert.is(await log.tail(), 0);
   assert.equal(await collect(log), []);
@@ -149,7 +141,7 @@ sharedLog('rejects invalid payloads and appends nothing', async () => {
       () => log.appendSync(new Uint8Array(length)),
     );
   }
-  assert.match((await failed(log.append(new Uint8Array(MAX + 1)))).message, `${MAX + 1}`);
+  assert.match((await errorOf(log.append(new Uint8Array(MAX + 1)))).message, `${MAX + 1}`);
   assert.is(await log.tail(), 0);
   assert.is(await log.tail({ slow: true }), 0);
   assert.equal(await collect(log), []);
@@ -186,7 +178,7 @@ sharedLog('rejects invalid streams and options and appends nothing', async () =>
     );
   }
   assert.match(
-    (await failed(log.append(payload, { stream: [1] } as AppendOptions))).message,
+    (await errorOf(log.append(payload, { stream: [1] } as AppendOptions))).message,
     'did you mean streams?',
   );
   for (const options of [null, 1, { fast: true }, { slow: 1 }, { slow: 'yes' }]) {
@@ -296,7 +288,7 @@ sharedLog('throws ERR_UNWRITTEN at and beyond the tail, and leaves the position 
         () => log.trimPrefix(position + (position === tail ? 1 : 0)),
         () => log.trimPrefixSync(position + (position === tail ? 1 : 0)),
       );
-      assert.is((await failed(log.read(position))).position, position);
+      assert.is((await errorOf(log.read(position))).position, position);
     }
     assert.is(await log.append(bytes(`${tail}`)), tail);
   }
@@ -383,11 +375,11 @@ sharedLog('skips individually trimmed positions, but fails at a trimmed prefix',
   const reader = log.entries()[Symbol.asyncIterator]();
   assert.is((await reader.next()).value.position, 0);
   await log.trimPrefix(5);
-  const error = await failed(reader.next());
+  const error = await errorOf(reader.next());
   assert.is(error.code, 'ERR_TRIMMED');
   assert.is(error.position, 1);
-  assert.is((await failed(collect(log, { from: 0 }))).code, 'ERR_TRIMMED');
-  assert.is((await failed(collect(log, { from: 4 }))).code, 'ERR_TRIMMED');
+  assert.is((await errorOf(collect(log, { from: 0 }))).code, 'ERR_TRIMMED');
+  assert.is((await errorOf(collect(log, { from: 4 }))).code, 'ERR_TRIMMED');
   assert.equal(await collect(log, { from: 5 }), ['5:5', '6:6', '7:7']);
   assert.equal(await collect(log), ['5:5', '6:6', '7:7'], 'from the oldest');
 });
@@ -408,10 +400,10 @@ sharedLog('continues a live iteration until its signal is aborted', async () => 
         if (seen.length === 4) controller.abort(new Error('enough'));
       }
     })();
-    const ended = failed(reading);
+    const ended = errorOf(reading);
     for (let i = 0; i < 4; i++) {
       await log.append(bytes('live'), { streams: [5] });
-      if (i % 2 === 0) await new Promise((resolve) => setTimeout(resolve, 5));
+      if (i % 2 === 0) await until('the reader catches up', () => seen.length > i);
     }
     const error = await ended;
     assert.is(error.code, 'ERR_ABORTED');
@@ -436,7 +428,7 @@ sharedLog('iterates over the entries of several streams in order, each entry onc
   }
   assert.equal(await collect(log, { streams: [] }), []);
   await log.trimPrefix(30);
-  assert.is((await failed(collect(log, { streams: [1], from: 3 }))).code, 'ERR_TRIMMED');
+  assert.is((await errorOf(collect(log, { streams: [1], from: 3 }))).code, 'ERR_TRIMMED');
   assert.is((await collect(log, { streams: [1] }))[0], '30:30');
 });
 
@@ -500,7 +492,7 @@ sharedLog('fails a cursor whose unread entries have been trimmed', async () => {
   await cursor.sync();
   assert.is(textOf(await cursor.readnext()), '0');
   await log.trimPrefix(20);
-  assert.is((await failed(cursor.readnext())).code, 'ERR_TRIMMED');
+  assert.is((await errorOf(cursor.readnext())).code, 'ERR_TRIMMED');
   await assertFails(
     'ERR_TRIMMED',
     () => cursor.readnextSync(),
@@ -596,7 +588,7 @@ for (const link of ['mailbox', 'direct'] as const) {
         derived.push(position, log.appendSync(bytes('derived')));
       });
       assert.equal([played, derived], [2, [0, 3, 2, 4]]);
-      // Sealing waits forevery flight to end, so this hangs if playback has left the thread in flight.
+      // Sealing waits for every flight to end, so this hangs if playback has left the thread in flight.
       await withinDeadline('a new sequencer', log.reconfigure({ sequencer: 'replace' }));
       assert.is(await withinDeadline('an append', log.append(bytes('after'))), 5);
     },

@@ -390,9 +390,9 @@ export class SharedLog {
     checkStreams([stream]);
     if (from !== undefined) checkPosition(from, 'from');
     const reader = new StreamReader(this.#link.client, stream, from);
-    const { gateway, sharedStore } = this.#link.client;
+    const { upstream, sharedStore } = this.#link.client;
     function* sync(): Procedure<Position> {
-      if (sharedStore !== undefined && gateway !== undefined) yield* gateway.sync();
+      if (sharedStore !== undefined && upstream !== undefined) yield* upstream.sync();
       return yield* reader.sync();
     }
     const run = <T>(procedure: Procedure<T>): Promise<T> => timeSliced(this.#run(procedure));

@@ -1,6 +1,5 @@
 /** The public interface of a stream's reader. */
-import type { DataEntry, Position, StreamId } from './log/log-entry.ts';
-import type { PlayedEntry } from './log/played-entry.ts';
+import type { DataEntry, PlayedEntry, Position, StreamId } from './log/log-entry.ts';
 
 /**
  * Reads the entries of one stream in log order. {@link SharedLog.stream} creates a cursor.

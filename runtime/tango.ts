@@ -394,8 +394,8 @@ export class Tango implements AsyncDisposable {
     return this.#trackMultiStep(async () => {
       await this.settled();
       // Fetch the entries of other processes. Do not play them: a damaged object must not prevent a backup.
-      const { gateway, sharedStore } = this.#parts.link.client;
-      const synced = gateway && this.#runStep(gateway.sync());
+      const { upstream, sharedStore } = this.#parts.link.client;
+      const synced = upstream && this.#runStep(upstream.sync());
       // If etcd is lost, this process's copy may be the only one, so it must still be possible to save it.
       await (sharedStore ? synced : synced?.catch(() => {}));
       const { backUp } = await inRootContext(() => import('./store/backup.ts'));

@@ -5,7 +5,7 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Idle, type PollTask, SpinPolicy } from './idle.ts';
-import { within } from './testing/within.ts';
+import { until, within } from './testing/within.ts';
 import { allocateThreadTable, ThreadTable } from './thread-table.ts';
 import { DOORBELL_OFFSET, THREAD_TABLE_HEADER_BYTES } from './thread-table-layout.ts';
 import { WORD_BYTES } from './words.ts';
@@ -22,20 +22,20 @@ const idle = suite('idle');
 
 /** A Duty that is idle by default, and records the calls that it receives. */
 class TestDuty implements PollTask {
-  turns = 0;
-  rests = 0;
-  turnsAsleep = 0;
+  polls = 0;
+  sleeps = 0;
+  pollsAsleep = 0;
   asleep = false;
   stopped = false;
   yieldsAfterWork = (): boolean => false;
   /** The body of a poll. Returns true if it did any work. */
   work = (): boolean => false;
   timerMs = Number.POSITIVE_INFINITY;
-  onRest = (): void => {};
+  onSleep = (): void => {};
 
   poll(): boolean {
-    this.turns++;
-    if (this.asleep) this.turnsAsleep++;
+    this.polls++;
+    if (this.asleep) this.pollsAsleep++;
     return this.work();
   }
 
@@ -50,8 +50,8 @@ class TestDuty implements PollTask {
   onSleepChange(asleep: boolean): void {
     this.asleep = asleep;
     if (!asleep) return;
-    this.rests++;
-    this.onRest();
+    this.sleeps++;
+    this.onSleep();
   }
 }
 
@@ -74,29 +74,21 @@ function atSleep(duty: TestDuty, sleepNumber: number): Promise<void> {
     LATEST_MS,
     `sleep ${sleepNumber}`,
     new Promise((resolve) => {
-      duty.onRest = () => {
-        if (duty.rests >= sleepNumber) resolve();
+      duty.onSleep = () => {
+        if (duty.sleeps >= sleepNumber) resolve();
       };
-      duty.onRest();
+      duty.onSleep();
     }),
   );
 }
 
-function drive(loop: Idle, duty: PollTask, done: () => boolean): void {
-  const latest = performance.now() + LATEST_MS;
-  loop.runSync(duty, () => done() || performance.now() > latest);
-  assert.ok(done(), 'drive() ends');
-}
-
 /** Stops run(), and resolves when it has stopped. */
-async function stop({ threads, loop, duty }: Bench): Promise<void> {
+function stop({ threads, loop, duty }: Bench): Promise<void> {
   duty.stopped = true;
-  const latest = performance.now() + LATEST_MS;
-  while (loop.running) {
+  return until('run() ends', () => {
     threads.wake(THREAD);
-    assert.ok(performance.now() < latest, 'run() ends');
-    await new Promise((resolve) => setImmediate(resolve));
-  }
+    return !loop.running;
+  });
 }
 
 /** Rings the doorbell each time the shared sleep count increases, SLEEPS times, and then sets a flag. */
@@ -117,7 +109,7 @@ import(workerData.module).then(({ ThreadTable }) => {
 function ringer({ buffer, duty }: Bench): { worker: Worker; rung: () => boolean } {
   const shared = new SharedArrayBuffer(2 * WORD_BYTES);
   const words = new Int32Array(shared);
-  duty.onRest = () => {
+  duty.onSleep = () => {
     Atomics.add(words, 0, 1);
     Atomics.notify(words, 0);
   };
@@ -131,22 +123,22 @@ function ringer({ buffer, duty }: Bench): { worker: Worker; rung: () => boolean 
 idle('drives a duty until it is done', () => {
   const { loop, duty } = fresh();
   duty.work = () => true;
-  drive(loop, duty, () => duty.turns === 10);
-  assert.is(duty.turns, 10);
-  assert.is(duty.rests, 0, 'the loop does not sleep while there is work');
+  loop.runSync(duty, () => duty.polls === 10);
+  assert.is(duty.polls, 10);
+  assert.is(duty.sleeps, 0, 'the loop does not sleep while there is work');
 });
 
 idle('does not poll if it is already done', () => {
   const { loop, duty } = fresh();
-  drive(loop, duty, () => true);
-  assert.is(duty.turns, 0);
+  loop.runSync(duty, () => true);
+  assert.is(duty.polls, 0);
 });
 
-idle('sleeps in drive() when there is no work', () => {
+idle('sleeps in runSync() when there is no work', () => {
   const { loop, duty, threads } = fresh();
   duty.timerMs = 1;
-  drive(loop, duty, () => duty.rests > 0);
-  assert.is(duty.turnsAsleep, 0);
+  loop.runSync(duty, () => duty.sleeps > 0);
+  assert.is(duty.pollsAsleep, 0);
   assert.is(duty.asleep, false);
   const heard = threads.prepareToSleep(THREAD);
   threads.markAwake(THREAD);
@@ -166,27 +158,32 @@ idle('finds work that arrives while it marks itself as sleeping', () => {
     };
     return prepareToSleep(thread);
   };
-  drive(loop, duty, () => done);
-  assert.is(duty.rests, 0);
+  loop.runSync(duty, () => done);
+  assert.is(duty.sleeps, 0);
 });
 
-idle('resumes drive() when another thread rings', async () => {
+idle('resumes runSync() when another thread rings', async () => {
   const bench = fresh();
-  const { loop, duty } = bench;
+  const { loop, duty, threads } = bench;
   const { worker, rung } = ringer(bench);
+  // Only the doorbell can end a sleep, apart from a brief doze.
+  const sleep = threads.sleep.bind(threads);
+  threads.sleep = (thread, value, ms) => {
+    sleep(thread, value, duty.asleep ? Number.POSITIVE_INFINITY : ms);
+  };
   try {
-    drive(loop, duty, rung);
-    assert.is(duty.rests, SLEEPS, 'each wake-up ended one sleep');
+    loop.runSync(duty, rung);
+    assert.is(duty.sleeps, SLEEPS, 'each wake-up ended one sleep');
   } finally {
     await worker.terminate();
   }
 });
 
-idle('resumes drive() when a timer is due', () => {
-  const { loop, duty } = fresh();
+idle('resumes runSync() when a timer is due', () => {
+  const { loop, duty, threads } = fresh();
   duty.timerMs = 1;
-  const done = (): boolean => duty.rests >= SLEEPS;
-  drive(loop, duty, done);
+  threads.sleep = (_thread, _value, ms) => assert.ok(ms <= duty.timerMs, `a sleep of ${ms} ms`);
+  loop.runSync(duty, () => duty.sleeps >= SLEEPS);
 });
 
 idle('runs a single loop on the event loop until the duty stops it', async () => {
@@ -196,15 +193,15 @@ idle('runs a single loop on the event loop until the duty stops it', async () =>
   loop.run(duty);
   loop.run(duty);
   assert.is(loop.running, true);
-  assert.is(duty.turns, 0, 'run() does not poll synchronously');
+  assert.is(duty.polls, 0, 'run() does not poll synchronously');
   await atSleep(duty, 1);
   assert.ok(loop.asleep);
   await stop(bench);
   assert.is(loop.running, false);
   assert.is(loop.asleep, false);
-  const { turns } = duty;
+  const { polls } = duty;
   await new Promise((resolve) => setTimeout(resolve, 5));
-  assert.is(duty.turns, turns, 'polling has stopped');
+  assert.is(duty.polls, polls, 'polling has stopped');
 });
 
 idle('may run again after it has ended', async () => {
@@ -212,11 +209,11 @@ idle('may run again after it has ended', async () => {
   bench.loop.run(bench.duty);
   await atSleep(bench.duty, 1);
   await stop(bench);
-  const { turns } = bench.duty;
+  const { polls } = bench.duty;
   bench.duty.stopped = false;
   bench.loop.run(bench.duty);
-  await atSleep(bench.duty, bench.duty.rests + 1);
-  assert.ok(bench.duty.turns > turns);
+  await atSleep(bench.duty, bench.duty.sleeps + 1);
+  assert.ok(bench.duty.polls > polls);
   await stop(bench);
 });
 
@@ -226,12 +223,12 @@ idle('does not poll while it sleeps', async () => {
   loop.run(duty);
   await atSleep(duty, 1);
   for (let check = 0; check < 20; check++) {
-    const { turns, rests } = duty;
+    const { polls, sleeps } = duty;
     assert.is(loop.asleep, duty.asleep);
     await new Promise((resolve) => setTimeout(resolve, 2));
-    if (duty.rests === rests && duty.asleep) assert.is(duty.turns, turns);
+    if (duty.sleeps === sleeps && duty.asleep) assert.is(duty.polls, polls);
   }
-  assert.is(duty.turnsAsleep, 0);
+  assert.is(duty.pollsAsleep, 0);
   await stop(bench);
 });
 
@@ -248,7 +245,7 @@ idle('wakes from each sleep when another thread rings', async () => {
     });
     loop.run(duty);
     await within(LATEST_MS, `${SLEEPS} wake-ups are received`, woken);
-    assert.ok(duty.rests >= SLEEPS);
+    assert.ok(duty.sleeps >= SLEEPS);
   } finally {
     await stop(bench);
     await worker.terminate();
@@ -270,13 +267,13 @@ idle('yields to the event loop after work if the duty asks for that', async () =
   duty.yieldsAfterWork = () => true;
   duty.work = () => {
     if (order.length >= 6) return false;
-    order.push('turn');
+    order.push('poll');
     setImmediate(() => order.push('other'));
     return true;
   };
   loop.run(duty);
   await atSleep(duty, 1);
-  assert.equal(order, ['turn', 'other', 'turn', 'other', 'turn', 'other']);
+  assert.equal(order, ['poll', 'other', 'poll', 'other', 'poll', 'other']);
   await stop(bench);
 });
 
@@ -290,8 +287,8 @@ idle('yields to the event loop during continuous work', async () => {
     const fired = new Promise((resolve) => setTimeout(resolve, 1));
     await within(LATEST_MS, 'a timer of the thread', fired);
   }
-  assert.ok(duty.turns > 0);
-  assert.is(duty.rests, 0);
+  assert.ok(duty.polls > 0);
+  assert.is(duty.sleeps, 0);
   await stop(bench);
 });
 
@@ -308,14 +305,14 @@ idle('frees its core while it waits, for machines with more busy threads than co
   loop.run(duty);
   await atSleep(duty, 1);
   // Spinning would make up to 2,000 polls by then. A slow machine only lowers the number.
-  assert.ok(duty.turns < 500, `${duty.turns} turns until its first sleep`);
-  duty.turns = 0;
-  drive(loop, duty, () => duty.rests > 1);
-  assert.ok(duty.turns < 500, `${duty.turns} turns until it sleeps in drive()`);
+  assert.ok(duty.polls < 500, `${duty.polls} polls until its first sleep`);
+  duty.polls = 0;
+  loop.runSync(duty, () => duty.sleeps > 1);
+  assert.ok(duty.polls < 500, `${duty.polls} polls until it sleeps in runSync()`);
   await stop({ buffer: new SharedArrayBuffer(0), threads, loop, duty });
 });
 
-idle('still wakes run() after drive() has polled in between', async () => {
+idle('still wakes run() after runSync() has polled in between', async () => {
   const bench = fresh();
   const { loop, duty, threads, buffer } = bench;
   const doorbell = (THREAD_TABLE_HEADER_BYTES + DOORBELL_OFFSET) / WORD_BYTES;
@@ -324,7 +321,7 @@ idle('still wakes run() after drive() has polled in between', async () => {
   await atSleep(duty, 1);
   const driven = new TestDuty();
   driven.timerMs = 1;
-  drive(loop, driven, () => driven.rests > 0);
+  loop.runSync(driven, () => driven.sleeps > 0);
   assert.ok(loop.asleep, 'run() is still asleep');
   const before = rings();
   threads.wake(THREAD);

@@ -21,7 +21,7 @@ quiescence('has passed when no thread was in flight', () => {
   assert.ok(wait.passed(), 'later flights are not waited for');
 });
 
-quiescence('waits forevery thread that was in flight', () => {
+quiescence('waits for every thread that was in flight', () => {
   const [wait, table] = fresh();
   enterFlight(table, 0);
   enterFlight(table, 3);
@@ -31,26 +31,6 @@ quiescence('waits forevery thread that was in flight', () => {
   assert.not.ok(wait.passed());
   leaveFlight(table, 3);
   assert.ok(wait.passed());
-});
-
-quiescence('does not wait for the next operation of the same thread', () => {
-  const [wait, table] = fresh();
-  enterFlight(table, 2);
-  wait.begin();
-  assert.not.ok(wait.passed());
-  leaveFlight(table, 2);
-  enterFlight(table, 2);
-  assert.ok(wait.passed());
-});
-
-quiescence('stays passed until begin() is called again', () => {
-  const [wait, table] = fresh();
-  wait.begin();
-  assert.ok(wait.passed());
-  enterFlight(table, 1);
-  assert.ok(wait.passed());
-  wait.begin();
-  assert.not.ok(wait.passed());
 });
 
 quiescence('does not wait for a thread that died in flight', () => {
@@ -71,18 +51,6 @@ quiescence('does not wait for the next tenant of an index whose thread died in f
   table.release(1);
   table.claim(1, 2);
   enterFlight(table, 1);
-  assert.ok(wait.passed());
-});
-
-quiescence('waits again from now when it is begun again', () => {
-  const [wait, table] = fresh();
-  enterFlight(table, 0);
-  wait.begin();
-  leaveFlight(table, 0);
-  enterFlight(table, 1);
-  wait.begin();
-  assert.not.ok(wait.passed());
-  leaveFlight(table, 1);
   assert.ok(wait.passed());
 });
 

@@ -7,7 +7,6 @@ import type { Actor } from '../actor.ts';
 import { EventQueue } from '../event-queue.ts';
 import { type ActorId, Message } from '../message.ts';
 import { decodeMessage } from '../message-codec.ts';
-import { EventKind, SimulationEvent } from './event.ts';
 import { drawFaults, drawKillEffect, drawStall, type Faults, NO_FAULTS } from './faults.ts';
 import { Network } from './network.ts';
 import {
@@ -23,6 +22,8 @@ import { Trace, TraceEvent } from './trace.ts';
 
 /** The tie-breaker of deferred events. They run after other events of the same time, in their own order. */
 const DEFERRED_TIE = 0xffff_ffff;
+/** The tie-breaker of a stalled actor's events. They run before other events of the same time, in order. */
+const FIRST_TIE = 0;
 
 export class Kernel implements ActorEnvironment {
   readonly seed: number;
@@ -38,7 +39,9 @@ export class Kernel implements ActorEnvironment {
   /** The root from which the independent random streams are forked. */
   readonly #streams: Random;
   readonly #scheduler: Random;
-  readonly #stalls: Stalls;
+  readonly #stalls: Random;
+  /** The events that became due during each actor's stall, in order. */
+  readonly #backlogs = new Map<SimulatedActor, SimulationEvent[]>();
   readonly #kills: Random;
   readonly #priorities: Priorities;
   readonly #network: Network;
@@ -56,8 +59,7 @@ export class Kernel implements ActorEnvironment {
     this.#kills = this.#streams.fork('kills');
     this.#network = new Network(this.#streams.fork('network'));
     this.trace = new Trace(traceLines ?? TRACE_LINES);
-    const stalls = this.#streams.fork('stalls');
-    this.#stalls = new Stalls(this.queue, this.trace, this.counts, stalls);
+    this.#stalls = this.#streams.fork('stalls');
     this.#stepsMax = stepsMax ?? STEPS_MAX;
     this.faults = drawFaults(this.#streams.fork('faults'), faults);
     this.#drawnKillsLeft = this.faults.killsMax;
@@ -140,7 +142,7 @@ export class Kernel implements ActorEnvironment {
     }
     if (event.kind === EventKind.MESSAGE) this.#arrive(event, event.buffer!);
     else if (event.kind === EventKind.CALLBACK) this.call(event.action!);
-    else this.#dispatch(event, event.life!);
+    else this.#dispatch(event, event.instance!);
     return true;
   }
 
@@ -152,7 +154,7 @@ export class Kernel implements ActorEnvironment {
     const instance = this.running;
     assert(instance !== undefined, 'block() must be called within a step');
     const end = this.#now + durationMs;
-    this.#stalls.begin(instance, durationMs, this.#now);
+    this.stall(instance, durationMs);
     this.running = undefined;
     try {
       while (!instance.dying && this.queue.nextTime < end) step();
@@ -172,7 +174,7 @@ export class Kernel implements ActorEnvironment {
     } catch (error) {
       // Ignore other errors from a dying actor: a real thread would never have run that code.
       if (!instance.dying) throw this.failure(error, `${instance.actor.role}#${instance.self}`);
-      caughtSignal = error instanceof KillSignal && error.life === instance;
+      caughtSignal = error instanceof KillSignal && error.instance === instance;
     } finally {
       instance.running = false;
       this.running = undefined;
@@ -204,12 +206,26 @@ export class Kernel implements ActorEnvironment {
     if (!instance.running) this.#remove(instance);
   }
 
+  /**
+   * Stalls the actor until `durationMs` from now, like a thread that is descheduled or collecting garbage. A
+   * stalled actor runs no steps. This does not shorten a stall in progress.
+   */
   stall(instance: SimulatedActor, durationMs: number): void {
-    this.#stalls.begin(instance, durationMs, this.#now);
+    instance.stalledUntil = Math.max(instance.stalledUntil, this.#now + durationMs);
+    this.counts.stalls += 1;
+    this.trace.actor(this.#now, TraceEvent.STALLED, instance.self, durationMs);
+    if (instance.stalledUntil === Number.POSITIVE_INFINITY) return;
+    this.queue.push(instance.stalledUntil, FIRST_TIE, SimulationEvent.wake(instance));
   }
 
+  /** Ends a stall, on time or early, and makes the actor's backlog due now. */
   resume(instance: SimulatedActor): void {
-    this.#stalls.end(instance, this.#now);
+    instance.stalledUntil = this.#now;
+    const backlog = this.#backlogs.get(instance);
+    if (backlog === undefined) return;
+    this.trace.actor(this.#now, TraceEvent.WOKEN, instance.self, backlog.length);
+    for (const event of backlog) this.queue.push(this.#now, FIRST_TIE, event);
+    this.#backlogs.delete(instance);
   }
 
   /**
@@ -223,7 +239,7 @@ export class Kernel implements ActorEnvironment {
     this.#priorities.stop();
     for (const instance of this.actors.values()) {
       instance.lagMs = 0;
-      this.#stalls.end(instance, this.#now);
+      this.resume(instance);
     }
   }
 
@@ -231,7 +247,7 @@ export class Kernel implements ActorEnvironment {
     return new SimulationError(error, who, this.seed, this.#now, this.counts.steps);
   }
 
-  /** Draws a random tie-breaker. It is never 0, which is reserved for stalls (stalls.ts). */
+  /** Draws a random tie-breaker. It is never 0, which is FIRST_TIE. */
   #tie(): number {
     return this.#scheduler.word() >>> 0 || 1;
   }
@@ -255,10 +271,9 @@ export class Kernel implements ActorEnvironment {
 
   #dispatch(event: SimulationEvent, instance: SimulatedActor): void {
     if (instance.isDead) return;
-    const now = this.#now;
     if (event.kind === EventKind.START) this.start(instance);
     else if (event.kind !== EventKind.WAKE) this.#runTimerOrAction(event, instance);
-    else if (instance.stalledUntil <= now) this.#stalls.end(instance, now);
+    else if (instance.stalledUntil <= this.#now) this.resume(instance);
   }
 
   /** Handles a TIMER or ACT event. */
@@ -278,8 +293,20 @@ export class Kernel implements ActorEnvironment {
     const now = this.#now;
     const isDue = event.deferred || !this.#priorities.defers(instance, now);
     event.deferred = true;
-    if (isDue) return this.#stalls.queueIfStalled(instance, event, now, this.faults);
+    if (isDue) return this.#queueIfStalled(instance, event);
     this.queue.push(instance.deferredTo, DEFERRED_TIE, event);
+    return true;
+  }
+
+  /** Adds the event to the backlog and returns true if its actor is stalled, or starts a stall by chance. */
+  #queueIfStalled(instance: SimulatedActor, event: SimulationEvent): boolean {
+    if (instance.stalledUntil <= this.#now) {
+      if (!this.#stalls.chance(this.faults.stallRate)) return false;
+      this.stall(instance, drawStall(this.faults, this.#stalls));
+    }
+    const backlog = this.#backlogs.get(instance);
+    if (backlog === undefined) this.#backlogs.set(instance, [event]);
+    else backlog.push(event);
     return true;
   }
 
@@ -307,7 +334,7 @@ export class Kernel implements ActorEnvironment {
     const id = instance.self;
     instance.isDead = true;
     this.actors.delete(id);
-    this.#stalls.end(instance, this.#now);
+    this.resume(instance);
     this.trace.actor(this.#now, instance.leaving ? TraceEvent.REMOVED : TraceEvent.KILLED, id);
     if (instance.leaving) return;
     this.counts.kills += 1;
@@ -379,64 +406,68 @@ class Priorities {
   }
 }
 
-/** The tie-breaker of queued events. They run before other events of the same time, in their own order. */
-const FIRST_TIE = 0;
+const EventKind = {
+  /** Starts the actor `instance`. */
+  START: 0,
+  /** Delivers the message in `buffer`. The receiver is looked up on arrival. */
+  MESSAGE: 1,
+  /** Fires the timer `timer` of `instance`. */
+  TIMER: 2,
+  /** Runs the test's `action` as a step of `instance`. */
+  ACT: 3,
+  /** Ends the stall of `instance`, unless the stall was extended. */
+  WAKE: 4,
+  /** Runs the test's `action` outside of any actor. */
+  CALLBACK: 5,
+} as const;
+type EventKind = (typeof EventKind)[keyof typeof EventKind];
 
-/**
- * Simulates a thread that is descheduled or collecting garbage. A stalled actor runs no steps. Its events
- * are queued, and run in order when the stall ends.
- */
-class Stalls {
-  readonly #queue: EventQueue<SimulationEvent>;
-  readonly #trace: Trace;
-  readonly #counts: Counts;
-  readonly #random: Random;
-  /** The events that became due during each actor's stall, in order. */
-  readonly #backlogs = new Map<SimulatedActor, SimulationEvent[]>();
+/** The events of a simulation. All kinds share one object shape, so that the main loop stays fast. */
+export class SimulationEvent {
+  readonly kind: EventKind;
+  /** The instance of the actor to which the event belongs. Undefined for MESSAGE and CALLBACK. */
+  readonly instance: SimulatedActor | undefined;
+  readonly timer: number;
+  readonly buffer: Int32Array | undefined;
+  readonly action: (() => void) | undefined;
+  /** True once the event has been considered for a delay by priority, which happens at most once. */
+  deferred = false;
 
-  constructor(queue: EventQueue<SimulationEvent>, trace: Trace, counts: Counts, random: Random) {
-    this.#queue = queue;
-    this.#trace = trace;
-    this.#counts = counts;
-    this.#random = random;
+  constructor(
+    kind: EventKind,
+    instance: SimulatedActor | undefined,
+    timer: number,
+    buffer: Int32Array | undefined,
+    action: (() => void) | undefined,
+  ) {
+    this.kind = kind;
+    this.instance = instance;
+    this.timer = timer;
+    this.buffer = buffer;
+    this.action = action;
   }
 
-  /**
-   * Queues the event and returns true if its actor is stalled. An actor that is not stalled may start a stall
-   * here, with the probability `faults.stallRate`.
-   */
-  queueIfStalled(
-    instance: SimulatedActor,
-    event: SimulationEvent,
-    now: number,
-    faults: Faults,
-  ): boolean {
-    if (instance.stalledUntil <= now) {
-      if (!this.#random.chance(faults.stallRate)) return false;
-      this.begin(instance, drawStall(faults, this.#random), now);
-    }
-    const backlog = this.#backlogs.get(instance);
-    if (backlog === undefined) this.#backlogs.set(instance, [event]);
-    else backlog.push(event);
-    return true;
+  static start(instance: SimulatedActor): SimulationEvent {
+    return new SimulationEvent(EventKind.START, instance, 0, undefined, undefined);
   }
 
-  /** Stalls the actor until `durationMs` from now. It does not shorten a stall in progress. */
-  begin(instance: SimulatedActor, durationMs: number, now: number): void {
-    instance.stalledUntil = Math.max(instance.stalledUntil, now + durationMs);
-    this.#counts.stalls += 1;
-    this.#trace.actor(now, TraceEvent.STALLED, instance.self, durationMs);
-    if (instance.stalledUntil === Number.POSITIVE_INFINITY) return;
-    this.#queue.push(instance.stalledUntil, FIRST_TIE, SimulationEvent.wake(instance));
+  static message(buffer: Int32Array): SimulationEvent {
+    return new SimulationEvent(EventKind.MESSAGE, undefined, 0, buffer, undefined);
   }
 
-  /** Ends a stall, on time or early, and makes the queued events due now. */
-  end(instance: SimulatedActor, now: number): void {
-    instance.stalledUntil = now;
-    const backlog = this.#backlogs.get(instance);
-    if (backlog === undefined) return;
-    this.#trace.actor(now, TraceEvent.WOKEN, instance.self, backlog.length);
-    for (const event of backlog) this.#queue.push(now, FIRST_TIE, event);
-    this.#backlogs.delete(instance);
+  static timer(instance: SimulatedActor, timer: number): SimulationEvent {
+    return new SimulationEvent(EventKind.TIMER, instance, timer, undefined, undefined);
+  }
+
+  static act(instance: SimulatedActor, action: () => void): SimulationEvent {
+    return new SimulationEvent(EventKind.ACT, instance, 0, undefined, action);
+  }
+
+  static wake(instance: SimulatedActor): SimulationEvent {
+    return new SimulationEvent(EventKind.WAKE, instance, 0, undefined, undefined);
+  }
+
+  static callback(action: () => void): SimulationEvent {
+    return new SimulationEvent(EventKind.CALLBACK, undefined, 0, undefined, action);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * One incarnation of a simulated actor. It is the actor's context, and it implements kills.
+ * One instance of a simulated actor. It is the actor's context, and it implements kills.
  *
  * A terminated worker can stop between any two instructions, but other threads can only observe that it
  * stopped between two effects (sends, timers and shared-memory accesses). So each effect first checks
@@ -13,11 +13,11 @@ import type { Random } from './random.ts';
 /** Thrown to unwind the stack of a killed actor. Only the kernel may catch it. */
 export class KillSignal extends Error {
   override readonly name = 'KillSignal';
-  readonly life: SimulatedActor;
+  readonly instance: SimulatedActor;
 
-  constructor(life: SimulatedActor) {
-    super(`actor ${life.self} is killed here; code that catches this must rethrow it`);
-    this.life = life;
+  constructor(instance: SimulatedActor) {
+    super(`actor ${instance.self} is killed here; code that catches this must rethrow it`);
+    this.instance = instance;
   }
 }
 

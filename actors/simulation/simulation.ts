@@ -15,9 +15,8 @@
 import { assert } from '../../shared-memory/assert.ts';
 import type { Actor, ActorContext } from '../actor.ts';
 import type { ActorId } from '../message.ts';
-import { SimulationEvent } from './event.ts';
 import type { Faults } from './faults.ts';
-import { Kernel } from './kernel.ts';
+import { Kernel, SimulationEvent } from './kernel.ts';
 import type { Counts, RunEnd, RunOptions, SimulationOptions } from './options.ts';
 import { Random } from './random.ts';
 

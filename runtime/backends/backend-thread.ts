@@ -8,31 +8,26 @@
 
 import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
-import type { Flight } from '../../shared-memory/flight.ts';
-import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes } from '../log/client-options.ts';
+import type { ActorThread } from '../log/thread-client.ts';
 import type { BackendThreadData } from './backend.ts';
 
 /** Loads the code of the backend's actor, and returns the function that creates the actor. */
 export async function loadBackendActor(
   backend: BackendThreadData,
-  { thread, times }: { readonly thread: ThreadIndex; readonly times: ClientTimes },
-): Promise<(memory: LogMemory, flight: Flight) => HostedActors> {
+): Promise<(on: ActorThread) => HostedActors> {
   switch (backend.kind) {
     case 'disk': {
       const { journalOn } = await import('../journal/journal.ts');
-      const { directory, file } = backend.store;
-      return (memory, flight) =>
-        journalOn({ thread, times, directory, store: file }, memory, flight);
+      return (on) => journalOn(on, backend.store);
     }
     case 'shared': {
       const { loadMaintainer } = await import('../processes/file-maintainer.ts');
-      return loadMaintainer(backend.store, { thread, times });
+      return loadMaintainer(backend.store);
     }
     case 'etcd': {
       const { gatewayOn } = await import('../cluster/gateway.ts');
-      const { cluster } = backend;
-      return (memory, flight) => gatewayOn({ thread, times, cluster }, memory, flight);
+      return (on) => gatewayOn(on, backend.cluster);
     }
   }
 }

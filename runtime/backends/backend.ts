@@ -19,7 +19,6 @@ import type { TangoError } from '../../common/tango-error.ts';
 import type { ClusterMembership } from '../cluster/join-log.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import type { ClientTimes, LinkKind } from '../log/client-options.ts';
-import type { FlushableLog } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { MailboxLink, MailboxLinkOptions } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
@@ -27,6 +26,7 @@ import type { Views } from '../objects/views.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import type { SharedStoreLocation } from '../processes/store-access.ts';
 import type { TangoStats } from '../stats/tango-stats.ts';
+import type { FlushableLog } from './closing.ts';
 
 /**
  * Backend is the owner's interface to the place where the log lives. It holds whatever the process has
@@ -122,7 +122,7 @@ export interface BackendClient {
    * The options that determine how the thread's link appends and waits for durability. They are plain fields
    * rather than methods of this interface, because they are read on hot paths.
    */
-  readonly linkOptions: Pick<MailboxLinkOptions, 'gateway' | 'ownStep' | 'waitsForDisk'>;
+  readonly linkOptions: Pick<MailboxLinkOptions, 'upstream' | 'ownStep' | 'waitsForDisk'>;
 
   /** Waits until every entry below the current tail is as durable as the backend can make it. */
   flush(client: LogClient): Procedure<void>;

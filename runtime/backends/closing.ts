@@ -7,7 +7,7 @@
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import { Counter } from '../../actors/thread-counters.ts';
-import type { TangoError } from '../../common/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import { unflushedChangesError } from '../log/disk-error.ts';
@@ -102,4 +102,47 @@ export async function repairBeforeClosing(link: MailboxLink): Promise<void> {
   const { sequencer } = client.memory;
   if (sequencer.durableMark() >= client.tail()) return;
   await link.run(repair(client)).catch(() => {});
+}
+
+/** The part of the owner's Tango that is needed to flush an on-disk log. */
+export interface FlushableLog {
+  flush(): Promise<void>;
+  stats(): { thread: { appends: number }; disk: { behind: number } | undefined };
+}
+
+/** The registered logs. `appends` is this thread's append count at the last flush from `beforeExit`. */
+const logs = new Map<FlushableLog, { readonly mayLag: () => boolean; appends?: number }>();
+
+/**
+ * Flushes on-disk logs before the owner's thread exits. Calls with `durability: 'later'` do not wait for
+ * the disk, so the thread could otherwise exit before its last changes are written.
+ *
+ * Registers a log to be flushed on `beforeExit`.
+ *
+ * @param mayLag Returns whether any thread has used `durability: 'later'`.
+ */
+export function flushBeforeExit(log: FlushableLog, mayLag: () => boolean): void {
+  if (logs.size === 0) process.on('beforeExit', flushAll);
+  logs.set(log, { mayLag });
+}
+
+export function cancelFlushBeforeExit(log: FlushableLog): void {
+  if (logs.delete(log) && logs.size === 0) process.off('beforeExit', flushAll);
+}
+
+/**
+ * Flushes each log that may have unflushed changes. Node emits `beforeExit` again after each flush. A log is
+ * flushed again only if this thread has appended since, so that other threads cannot keep this thread alive.
+ */
+function flushAll(): void {
+  for (const [log, before] of logs) {
+    if (!before.mayLag()) continue;
+    const { disk, thread } = log.stats();
+    if (disk?.behind === 0 || thread.appends === before.appends) continue;
+    before.appends = thread.appends;
+    // No caller is left to report a disk failure to, so it becomes an unhandled rejection.
+    log.flush().catch((error) => {
+      if (!(error instanceof TangoError && error.code === 'ERR_CLOSED')) throw error;
+    });
+  }
 }

@@ -13,7 +13,6 @@ import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import { checkCanBecomeDurable, untilDurable } from '../log/durable-results.ts';
-import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import { isJournalMissing } from '../log/membership.ts';
@@ -31,14 +30,16 @@ import type {
   SharedBackend,
 } from './backend.ts';
 import {
+  cancelFlushBeforeExit,
+  type FlushableLog,
   flushBeforeDetach,
+  flushBeforeExit,
   prepareNextOpen,
   rejectAppendsAndCheckFlushed,
   repairBeforeClosing,
   waitForWriteLock,
 } from './closing.ts';
-import { MemoryBackend, MemoryBackendClient } from './memory-backend.ts';
-import { ReadOnlyBackend } from './read-only-backend.ts';
+import { MemoryBackend, MemoryBackendClient, ReadOnlyBackend } from './memory-backend.ts';
 
 /** Locks the directory, and returns the backend for the store in it. Creates the directory if necessary. */
 export async function openDisk(directory: string, given: OpenOptions): Promise<Backend> {

@@ -63,7 +63,7 @@ class EtcdBackend extends MemoryBackend {
 
 export async function connectToEtcd(memory: LogMemory): Promise<BackendClient> {
   const { gatewayOf } = await import('../cluster/gateway-calls.ts');
-  return new EtcdBackendClient(memory, { gateway: gatewayOf });
+  return new EtcdBackendClient(memory, { upstream: gatewayOf });
 }
 
 class EtcdBackendClient extends MemoryBackendClient {

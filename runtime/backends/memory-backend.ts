@@ -5,7 +5,6 @@
 import { type LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import { type ClientTimes, DEFAULT_TIMES } from '../log/client-options.ts';
-import type { FlushableLog } from '../log/last-flush.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
@@ -13,6 +12,7 @@ import type { Views } from '../objects/views.ts';
 import { allocateLogBuffers } from '../options/log-allocation.ts';
 import { checkOpenOptions, type LogOptions, type OpenOptions } from '../options/open-options.ts';
 import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
+import type { FlushableLog } from './closing.ts';
 
 export class MemoryBackend implements Backend {
   readonly options: LogOptions;
@@ -95,5 +95,38 @@ export class MemoryBackendClient implements BackendClient {
 
   async beforeDetach(_link: MailboxLink): Promise<TangoError | undefined> {
     return undefined;
+  }
+}
+
+interface ReadableStore {
+  /** Initializes `memory` so that the log has the store's entries. See Backend.load(). */
+  fill(memory: LogMemory, options: LogOptions): Promise<unknown> | undefined;
+  /** Absent if the caller closes the store itself. */
+  close?(): Promise<void>;
+}
+
+/**
+ * A log in memory that starts with the contents of a store, and never writes to the store. The store's
+ * entries are read from its file on demand. The command-line tools inspect a store this way, and open() uses
+ * it as the source of a migration to etcd.
+ */
+export class ReadOnlyBackend extends MemoryBackend {
+  override readonly startsEmpty = false;
+  readonly #store: ReadableStore;
+
+  constructor(store: ReadableStore, given: OpenOptions) {
+    // `directory` and `durability` are validated, but the log is sized without them: it has no journal.
+    checkOpenOptions(given);
+    const inMemory = checkOpenOptions({ ...given, directory: undefined, durability: undefined });
+    super(given, { ...inMemory, hasWindow: true });
+    this.#store = store;
+  }
+
+  override async load(): Promise<void> {
+    await this.#store.fill(this.memory, this.options);
+  }
+
+  override async close(): Promise<void> {
+    await this.#store.close?.();
   }
 }

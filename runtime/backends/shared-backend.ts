@@ -10,7 +10,6 @@ import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
 import { unflushedChangesError } from '../log/disk-error.ts';
-import { cancelFlushBeforeExit, type FlushableLog, flushBeforeExit } from '../log/last-flush.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Views } from '../objects/views.ts';
 import type { OpenOptions } from '../options/open-options.ts';
@@ -22,7 +21,12 @@ import type { Recovered } from '../store/disk-store.ts';
 import { isFull } from '../store/file-system.ts';
 import type { ProcessStats } from '../store/process-files.ts';
 import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
-import { prepareNextOpen } from './closing.ts';
+import {
+  cancelFlushBeforeExit,
+  type FlushableLog,
+  flushBeforeExit,
+  prepareNextOpen,
+} from './closing.ts';
 import { closeOnError, DiskBackendClient } from './disk-backend.ts';
 import { MemoryBackend } from './memory-backend.ts';
 
@@ -135,8 +139,8 @@ export async function connectToSharedDisk(
   const access = await openStoreAccess(sharedStore);
   const linkOptions: BackendClient['linkOptions'] = {
     waitsForDisk,
-    gateway: (client) => new SharedFileClient(client, access),
-    ownStep: (client) => client.gateway as SharedFileClient,
+    upstream: (client) => new SharedFileClient(client, access),
+    ownStep: (client) => client.upstream as SharedFileClient,
   };
   return new SharedDiskClient(memory, linkOptions, recovered, () =>
     access.processes().map(statsOf),

@@ -1,4 +1,5 @@
 /** Tests how the gateway handles append requests that arrive late, twice, or after their thread has left. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ActorContext } from '../../actors/actor.ts';
@@ -10,15 +11,14 @@ import { gatewayThread } from '../../actors/placement.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
-import type { GatewayCalls } from '../log/log-access.ts';
+import type { Upstream } from '../log/log-access.ts';
 import { LogClient } from '../log/log-client.ts';
 import { membershipOf } from '../log/membership.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
 import { BatchSender } from './batch-sender.ts';
 import type { OwnBatch } from './cluster-log.ts';
 import { type ClusterEntry, decodeEntries } from './entry-batch.ts';
-import { gatewayOf } from './gateway-calls.ts';
-import { Replies } from './replies.ts';
+import { gatewayOf, Replies } from './gateway-calls.ts';
 
 const ETCD = { endpoints: ['127.0.0.1:2379'], prefix: 'p' };
 
@@ -43,7 +43,7 @@ interface Appended {
 function joined(
   memory: LogMemory,
   from: number,
-  gateway?: (client: LogClient) => GatewayCalls,
+  upstream?: (client: LogClient) => Upstream,
 ): LogClient {
   const { threads } = memory;
   const thread = threads.claim(from, threads.count);
@@ -54,7 +54,7 @@ function joined(
     times: DEFAULT_TIMES,
     link: 'direct',
     membership: membershipOf(memory),
-    gateway,
+    upstream,
   });
 }
 

@@ -18,8 +18,13 @@ import type { Position } from '../log/log-entry.ts';
 import { PROCEDURES_MAX } from '../log/procedure-runs.ts';
 import type { ClusterLog, OwnBatch } from './cluster-log.ts';
 import { type ClusterEntry, clusterEntryBytes, encodeEntries } from './entry-batch.ts';
-import { APPEND_WORDS, PAYLOAD_GONE } from './gateway-calls.ts';
-import { type PendingRequest, type Replies, requestOf } from './replies.ts';
+import {
+  APPEND_WORDS,
+  PAYLOAD_GONE,
+  type PendingRequest,
+  type Replies,
+  requestOf,
+} from './gateway-calls.ts';
 
 /** The maximum number of batches in flight. Each batch has to wait for the cluster's disks. */
 const BATCHES_MAX = 8;

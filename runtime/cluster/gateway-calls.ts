@@ -4,18 +4,19 @@
  * ever refers to the staged payload. `extra` is the variable-length part of a message.
  */
 
+import type { ActorContext } from '../../actors/actor.ts';
 import { clientActor, type UnitId } from '../../actors/actor-ids.ts';
-import { EXTRA_WORDS_MAX, MessageType } from '../../actors/message.ts';
+import { EXTRA_WORDS_MAX, Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { gatewayThread } from '../../actors/placement.ts';
 import { Counter } from '../../actors/thread-counters.ts';
 import { type PlainTangoError, TangoError } from '../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import { alignUp, highWord, lowWord } from '../../shared-memory/words.ts';
+import { alignUp, highWord, joinWords, lowWord } from '../../shared-memory/words.ts';
 import { appendSystemEntry } from '../log/append-entry.ts';
 import { Deadline } from '../log/deadline.ts';
 import type { Completion } from '../log/deferred.ts';
-import type { AppendRequest, GatewayCalls, LogAccess } from '../log/log-access.ts';
+import type { AppendRequest, LogAccess, Upstream } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Answer, call, NO_ANSWER, type Procedure, pause } from '../log/procedure.ts';
@@ -47,7 +48,7 @@ interface StagedPayload {
   readonly offset: number;
 }
 
-export function gatewayOf(client: LogClient): GatewayCalls {
+export function gatewayOf(client: LogClient): Upstream {
   return {
     append: (entry, completion) => append(client, entry, completion),
     *trim(position) {
@@ -255,4 +256,49 @@ export function decodeError(extra: Int32Array): TangoError {
   const causeError = new Error(cause.message);
   if (cause.code !== undefined) Object.assign(causeError, { code: cause.code });
   return new TangoError(code, message, { ...details, cause: causeError });
+}
+
+/** The fields of a request that the gateway retains until it replies. */
+export interface PendingRequest extends RequestHead {
+  readonly type: number;
+  /** The sequence number that the sending thread gave the request. A retry has the same number. */
+  readonly sequence: number;
+}
+
+/** Copies the request's fields. sendRequest() in gateway-calls.ts puts the sequence number into `extra`. */
+export function requestOf(message: Message): PendingRequest {
+  const { type, from, to, operation, tenant, epoch, position, extra, extraCount } = message;
+  const sequence = joinWords(extra[extraCount - 3], extra[extraCount - 2]);
+  return { type, from, to, operation, tenant, epoch, position, sequence };
+}
+
+/**
+ * Sends the gateway's replies to the threads of its process.
+ *
+ * The message type of each reply is the type of its request plus one.
+ */
+export class Replies {
+  readonly #reply = new Message();
+  #context: ActorContext | undefined;
+
+  start(context: ActorContext): void {
+    this.#context = context;
+  }
+
+  done(request: PendingRequest, position: Position): void {
+    this.#reply.replyTo(request, request.type + 1, SlotOutcome.OK);
+    this.#reply.position = position;
+    this.#context?.send(this.#reply);
+  }
+
+  /** Replies with an outcome that carries no error, such as GATEWAY_STARTING. */
+  rejected(request: PendingRequest, outcome: number): void {
+    this.#context?.send(this.#reply.replyTo(request, request.type + 1, outcome));
+  }
+
+  failed(request: PendingRequest, error: unknown): void {
+    this.#reply.replyTo(request, request.type + 1, GATEWAY_FAILED);
+    this.#reply.extraCount = encodeError(error, this.#reply.extra);
+    this.#context?.send(this.#reply);
+  }
 }

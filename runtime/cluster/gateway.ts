@@ -14,27 +14,22 @@ import type { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import type { HostedActors } from '../../actors/actor-thread.ts';
 import { Conditions } from '../../actors/conditions.ts';
-import type { LogMemory } from '../../actors/log-memory.ts';
 import { type Message, MessageType } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { UnknownFormatError, unknownFormat } from '../../common/unknown-format.ts';
-import type { Flight } from '../../shared-memory/flight.ts';
 import { type LivenessReport, processAfter } from '../../shared-memory/process-table.ts';
-import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
-import type { ClientTimes } from '../log/client-options.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
-import { clientOn } from '../log/thread-client.ts';
+import { type ActorThread, clientOn } from '../log/thread-client.ts';
 import { repair } from '../recovery/repair.ts';
 import { SessionSurvey } from '../recovery/session-survey.ts';
 import { BatchSender } from './batch-sender.ts';
 import type { ClusterListener, ClusterLog, OwnBatch } from './cluster-log.ts';
 import { openClusterLog } from './etcd/etcd-log.ts';
-import { GATEWAY_STARTING } from './gateway-calls.ts';
+import { GATEWAY_STARTING, type PendingRequest, Replies, requestOf } from './gateway-calls.ts';
 import type { ClusterMembership } from './join-log.ts';
 import { isInLog, LogFollower } from './log-follower.ts';
-import { type PendingRequest, Replies, requestOf } from './replies.ts';
 
 /** The gateway's timer ids are negative, to distinguish them from the timers of its log client. */
 const TIMER_SEND = -1;
@@ -47,22 +42,13 @@ const RETRY_MS = 20;
 /** The known fields of the JSON in which a process lists its live threads. */
 export const SURVIVORS_FIELDS: readonly string[] = ['upTo', 'living'];
 
-interface GatewayThread {
-  readonly thread: ThreadIndex;
-  readonly times: ClientTimes;
-  readonly cluster: ClusterMembership;
-}
-
 /** A sleeping thread checks its timers at this interval anyway, so only an earlier timer needs a wake-up. */
 const SOON_MS = 20;
 
 /** Creates the gateway on the backend thread. The thread is ready once it has caught up with the cluster. */
-export function gatewayOn(
-  { thread, times, cluster }: GatewayThread,
-  memory: LogMemory,
-  flight: Flight,
-): HostedActors {
-  const client = clientOn({ memory, flight, thread, times, repair });
+export function gatewayOn(on: ActorThread, cluster: ClusterMembership): HostedActors {
+  const { memory, thread } = on;
+  const client = clientOn({ ...on, repair });
   let host: Pick<ActorHost, 'flush' | 'msUntilTimer'> | undefined;
   const wake = (): void => {
     // Flush the replies at once. Wake the thread only if a timer is due soon, since it may have just been

@@ -1,9 +1,10 @@
 /** Tests the dashboard server on a local log: its contents, its access rules and its shutdown. */
+
 import { createHash } from 'node:crypto';
 import { get, type IncomingMessage, request } from 'node:http';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../common/tango-error.ts';
+import { errorOf } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { Tango } from '../tango.ts';
 import { openLight } from '../testing/in-thread-log.ts';
@@ -60,14 +61,7 @@ async function firstEvent(path: string): Promise<unknown> {
   return JSON.parse(text.replace(/^data: /, ''));
 }
 
-async function failed(options: unknown): Promise<TangoError> {
-  const error = await tango.dashboard(options as DashboardOptions).then(
-    () => undefined,
-    (thrown: unknown) => thrown,
-  );
-  assert.instance(error, TangoError);
-  return error as TangoError;
-}
+const failed = (options: unknown) => errorOf(tango.dashboard(options as DashboardOptions));
 
 dashboards('times one append in 64', async () => {
   for (let i = 0; i < 2 * 64; i++) await tango.log.append(new Uint8Array(8));

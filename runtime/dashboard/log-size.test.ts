@@ -1,19 +1,17 @@
 /** How the size of a log is shown with and without a limit, in memory and on disk. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open } from '../open.ts';
 import { StatsReader } from './dashboard-stats.ts';
 import { panels } from './panels.ts';
 
 const sizes = suite('dashboard log size');
-const folder = mkdtempSync(join(tmpdir(), 'tangolog-size-'));
+const folder = temporaryDirectory();
 const logBytes = 8 * 2 ** 20;
-
-sizes.after(() => rmSync(folder, { recursive: true }));
 
 for (const [what, options, log, unit] of [
   ['in memory', {}, /: 1(\.\d+)? MB, no limit/, /B in memory/],

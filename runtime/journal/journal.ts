@@ -13,22 +13,17 @@ import { join } from 'node:path';
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import type { HostedActors } from '../../actors/actor-thread.ts';
-import type { LogMemory } from '../../actors/log-memory.ts';
 import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
-import { assert } from '../../shared-memory/assert.ts';
-import type { Flight } from '../../shared-memory/flight.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { fillPosition } from '../log/chain.ts';
-import type { ClientTimes } from '../log/client-options.ts';
 import { Deferred } from '../log/deferred.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { clientOn } from '../log/thread-client.ts';
+import { type ActorThread, clientOn } from '../log/thread-client.ts';
 import { beginAppends, checkOverwrites } from '../store/begin-appends.ts';
-import { DiskFolder, type FileCheck, type FileIdentity, fileCheck } from '../store/disk-folder.ts';
+import { DiskFolder, type FileCheck, fileCheck } from '../store/disk-folder.ts';
 import { type Folder, isFailedSync, isFull } from '../store/file-system.ts';
 import { LogBatches } from '../store/log-batches.ts';
 import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
@@ -36,6 +31,7 @@ import { isWorthShrinking, ShrinkSchedule } from '../store/shrinking.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../store/store-file.ts';
 import { StoreScanner } from '../store/store-scanner.ts';
 import { evict } from '../store/window.ts';
+import type { StoreLocation } from './caller-step.ts';
 import { JournalStep } from './journal-step.ts';
 
 /** Timer ids are negative, to distinguish them from the log client's timers. */
@@ -421,23 +417,10 @@ function failureOf(error: unknown): number {
   return error instanceof StoreReplaced ? STORE_REPLACED : DISK_FAILED;
 }
 
-interface JournalThread {
-  readonly thread: ThreadIndex;
-  readonly times: ClientTimes;
-  readonly directory?: string | undefined;
-  readonly store?: FileIdentity | undefined;
-}
-
 /** Creates the journal on the backend thread. */
-export function journalOn(
-  { thread, times, directory, store }: JournalThread,
-  memory: LogMemory,
-  flight: Flight,
-): HostedActors {
-  assert(directory !== undefined && store !== undefined, 'an on-disk log must have a store');
-  const client = clientOn({ memory, flight, thread, times });
-  const path = join(directory, STORE_NAME);
-  const actor = new Journal(client, new DiskFolder(directory), fileCheck(path, store));
+export function journalOn(on: ActorThread, { directory, file }: StoreLocation): HostedActors {
+  const isCurrentFile = fileCheck(join(directory, STORE_NAME), file);
+  const actor = new Journal(clientOn(on), new DiskFolder(directory), isCurrentFile);
   const finish = (): void => actor.finish();
-  return { specs: [{ id: clientActor(thread), actor }], adopt: () => undefined, finish };
+  return { specs: [{ id: clientActor(on.thread), actor }], adopt: () => undefined, finish };
 }

@@ -62,7 +62,7 @@ export class AppendMany implements OrderedBatchListener {
     }
     if (this.#signal?.aborted) return this.#fail(abortedError(this.#signal));
     const end = this.#sliceEnd();
-    if (client.gateway === undefined && client.link === 'mailbox') this.#stageSlice(end);
+    if (client.upstream === undefined && client.link === 'mailbox') this.#stageSlice(end);
     else if (client.memory.capabilities.isRemote) this.#sendSlice(end);
     else this.#appendEach(end);
   }

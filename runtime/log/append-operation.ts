@@ -1,6 +1,6 @@
 /**
  * The state of one append on the slow path. An append takes this path if it uses messages, or if the Lane
- * (the fast path) has declined it. Appends to etcd or to a shared store go to the gateway instead.
+ * (the fast path) has declined it. Appends to etcd or to a shared store go to the client's Upstream instead.
  *
  *   prepare   stage the payload (or copy it, if the chain depends on the position)
  *   grant     accept a token, and write the entry's header

@@ -329,8 +329,8 @@ function rebuildTargetsOf(map: ProjectionMap, chain: readonly UnitId[]): Set<Uni
 
 /**
  * Trims the positions below `end` on every replica. `end` must not exceed the tail. Positions at or above
- * `lowestHold()` are retained. If other processes share the log, the gateway performs the trim in every
- * process.
+ * `lowestHold()` are retained. If other processes share the log, the client's Upstream performs the trim in
+ * every process.
  * @param replacedBelow The entries that replace the trimmed ones lie below this position. On a full disk,
  *   later entries may become durable only through this trim.
  */
@@ -341,9 +341,9 @@ export function* trimPrefix(
   replacedBelow = client.tail(),
 ): Procedure<void> {
   const { sequencer } = client.memory;
-  if (client.gateway !== undefined) {
+  if (client.upstream !== undefined) {
     const limit = Math.min(end, lowestHold?.() ?? end);
-    if (limit > sequencer.trimMark()) yield* client.gateway.trim(limit, lowestHold);
+    if (limit > sequencer.trimMark()) yield* client.upstream.trim(limit, lowestHold);
     return;
   }
   // The checkpoint that replaces the trimmed entries must be durable first (protocol.md#durable).

@@ -1,7 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { setTimeout } from '../../shared-memory/real-time.ts';
-import { within } from '../../shared-memory/testing/within.ts';
+import { until, within } from '../../shared-memory/testing/within.ts';
 import { allocateViewTable, ViewTable } from '../../shared-memory/view-table.ts';
 import { Feed } from './feed.ts';
 import { Arrivals, type LogClient } from './log-client.ts';
@@ -28,7 +27,7 @@ feeds('a feed that finds no matching entries yields to the event loop', async ()
     return found;
   };
   const delivered = new Feed(busyClient(), bounds, { position: 0, next }).next();
-  for (let i = 0; i < 20; i++) await new Promise((resolve) => setTimeout(resolve, 1));
+  await until('several reads', () => reads > 20);
   found = 'its own';
   assert.equal(await within(DEADLINE_MS, 'the entry', delivered), { done: false, value: found });
 });

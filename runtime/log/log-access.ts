@@ -38,10 +38,10 @@ export interface AppendRequest {
 }
 
 /**
- * The calls through which a thread changes a log that other processes share. See
+ * A thread's access to a log that other processes share, of which this process's memory is a copy. See
  * runtime/cluster/gateway-calls.ts for etcd, and runtime/processes/shared-file-client.ts for a shared store.
  */
-export interface GatewayCalls {
+export interface Upstream {
   /** The additional calls that only a shared store supports. */
   readonly sharedStore?: SharedStoreCalls;
   /** Appends an entry, like LogAccess.append. */
@@ -60,7 +60,7 @@ export interface GatewayCalls {
   sync(): Procedure<number>;
 }
 
-/** Appends an entry synchronously. LaneManager and the gateway of a shared store implement it. */
+/** Appends an entry synchronously. LaneManager and SharedFileClient implement it. */
 export interface FastAppender {
   /** Returns the entry's position, or DECLINED if nothing was appended. */
   tryAppend(
@@ -81,10 +81,10 @@ export interface SharedStoreCalls extends FastAppender {
    * process is frozen (runtime/processes/file-lock.ts).
    */
   waitingReads: number;
-  /** Like GatewayCalls.sync(), but returns false instead of waiting. */
+  /** Like Upstream.sync(), but returns false instead of waiting. */
   trySync(): boolean;
   /**
-   * Like GatewayCalls.append().
+   * Like Upstream.append().
    * @param check Called while no other process can append. If it throws, the append fails with its error.
    */
   append(entry: AppendRequest, completion: Completion<number>, check?: () => void): void;
@@ -117,8 +117,8 @@ export abstract class LogAccess {
   readonly flight: Flight;
   readonly link: LinkKind;
   readonly membership: Membership;
-  /** Set if other processes share the log. The thread's changes then go through the gateway. */
-  abstract readonly gateway: GatewayCalls | undefined;
+  /** Set if other processes share the log. The thread's changes then go there first. */
+  abstract readonly upstream: Upstream | undefined;
   readonly counters: Tally;
   readonly space: LogSpace;
   readonly scratch = new PayloadScratch();

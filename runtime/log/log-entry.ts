@@ -1,6 +1,7 @@
 /** The public types of log entries. */
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import type { EntryReader } from '../../shared-memory/entry-reader.ts';
+import { PayloadCopy } from '../../shared-memory/payload-copy.ts';
 
 /** The index of an entry in the log: an integer from 0 to 2^53 - 1. */
 export type Position = number;
@@ -62,4 +63,34 @@ export function copyEntry(reader: EntryReader, position: Position): DataEntry {
 export function toPublicEntry(entry: LogEntry): LogEntry {
   if (entry.kind !== 'data' || entry.system === undefined) return entry;
   return { kind: 'junk', position: entry.position };
+}
+
+/**
+ * An entry passed to the handler of {@link StreamCursor.playSync}. The same object is reused for every
+ * entry, so it is valid only until the handler returns.
+ */
+export interface PlayedEntry {
+  /** The position of the entry in the log. */
+  readonly position: Position;
+  /**
+   * The bytes of the entry. No other thread can change them, but the next entry overwrites them. Copy them
+   * to use them after the handler returns.
+   */
+  readonly payload: Uint8Array;
+  /** The append that wrote the entry. */
+  readonly writer: WriterId;
+}
+
+/** Returns a copy function for PositionReader.read() that refills the same PlayedEntry on every call. */
+export function entryPlayer(entryBytesMax: number) {
+  const copy = new PayloadCopy(entryBytesMax);
+  const played = { position: 0, writer: { thread: 0, sequence: 0 }, payload: copy.payload };
+  return (reader: EntryReader, position: Position): PlayedEntry | undefined => {
+    if (!copy.load(reader)) return undefined;
+    played.position = position;
+    played.writer.thread = reader.writerThread;
+    played.writer.sequence = reader.writerSequence;
+    played.payload = copy.payload;
+    return played;
+  };
 }

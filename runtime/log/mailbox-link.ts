@@ -156,7 +156,7 @@ export class MailboxLink {
 
   /** Call after starting an operation. Sends its messages, and makes sure that its replies are processed. */
   kick(): void {
-    // If the log has a gateway, send now, so that the request is served while this thread continues.
+    // If other processes share the log, send now, so that the request is served while this thread continues.
     if (!this.client.memory.capabilities.appendsLocally) this.#host.flush();
     if (this.client.busy === 0) {
       // The operation has already completed, but may have queued a message for a storage unit.
@@ -211,8 +211,8 @@ export class MailboxLink {
    * Blocks until this process has every entry that is in the shared store now. Does nothing for other logs.
    */
   syncStore(): void {
-    const { gateway, sharedStore } = this.client;
-    if (sharedStore?.trySync() === false && gateway !== undefined) this.runSync(gateway.sync());
+    const { upstream, sharedStore } = this.client;
+    if (sharedStore?.trySync() === false && upstream !== undefined) this.runSync(upstream.sync());
   }
 
   /** Runs a procedure, and blocks until it has completed. */

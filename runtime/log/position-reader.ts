@@ -15,6 +15,7 @@ import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
+import { type Procedure, pause } from './procedure.ts';
 
 /**
  * 'undecided' means unwritten in the last replica, or trimmed on only some replicas. readPosition() in
@@ -119,4 +120,32 @@ export function lostError({ map }: LogAccess, position: Position): TangoError {
   const lost = `position=${position}, range=[${from}, ${to})`;
   const text = `every replica of the position is lost: ${lost}`;
   return new TangoError('ERR_CORRUPT', text, { position, epoch: map.epoch });
+}
+
+/** The number of positions to check before yielding to other work. */
+const POSITIONS_PER_SLICE = 4096;
+
+/**
+ * Counts the trimmed positions in [from, to). Applications mostly trim their oldest entries, so the scan
+ * runs backwards and reads those positions last, when their state is most up to date. A backup or a
+ * migration compares counts to detect a concurrent trim.
+ */
+export function* countTrimmed(client: LogAccess, from: Position, to: Position): Procedure<number> {
+  const reader = new PositionReader(client);
+  let count = 0;
+  for (let position = to - 1; position >= from; position--) {
+    if (isTrimmed(reader, position)) count++;
+    if ((to - position) % POSITIONS_PER_SLICE === 0) yield* pause(0);
+  }
+  return count;
+}
+
+function isTrimmed(reader: PositionReader, position: Position): boolean {
+  try {
+    return reader.at(position) === 'trimmed';
+  } catch (error) {
+    // A lost position does not count as trimmed.
+    if (error instanceof TangoError && error.code === 'ERR_CORRUPT') return false;
+    throw error;
+  }
 }

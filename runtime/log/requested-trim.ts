@@ -20,7 +20,7 @@ const POSITIONS_PER_SLICE = 4096;
 export function* trimEntry(client: LogAccess, position: Position): Procedure<void> {
   yield* decidePosition(client, position);
   rejectObjectEntry(client, position);
-  if (client.gateway !== undefined) return yield* client.gateway.trimOne(position);
+  if (client.upstream !== undefined) return yield* client.upstream.trimOne(position);
   // Make the trim durable FIRST, before any thread can read the position as trimmed.
   yield* persistTrim(client, position);
   yield* trimPosition(client, position);

@@ -22,8 +22,14 @@ import {
   waitForSequencer,
 } from './deadline.ts';
 import type { LogAccess } from './log-access.ts';
-import type { DataEntry, LogEntry, Position, StreamId } from './log-entry.ts';
-import { entryPlayer, type PlayedEntry } from './played-entry.ts';
+import {
+  type DataEntry,
+  entryPlayer,
+  type LogEntry,
+  type PlayedEntry,
+  type Position,
+  type StreamId,
+} from './log-entry.ts';
 import { PositionReader } from './position-reader.ts';
 import { ACTOR_EXITED, call, NO_ANSWER, type Procedure, pause } from './procedure.ts';
 import { isPrefixTrimmed, readPosition } from './read.ts';

@@ -3,12 +3,15 @@ import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
 import { membershipOf } from './membership.ts';
 
-interface ClientThread
-  extends Pick<LogClientOptions, 'memory' | 'flight' | 'times' | 'repair' | 'gateway'> {
+/** What the resident actor of a thread is created from. */
+export interface ActorThread extends Pick<LogClientOptions, 'memory' | 'flight' | 'times'> {
   readonly thread: ThreadIndex;
 }
 
-export function clientOn({ thread, ...options }: ClientThread): LogClient {
+export function clientOn({
+  thread,
+  ...options
+}: ActorThread & Pick<LogClientOptions, 'repair' | 'upstream'>): LogClient {
   const { memory } = options;
   const incarnation = memory.threads.incarnation(thread);
   const membership = membershipOf(memory);

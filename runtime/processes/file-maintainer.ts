@@ -11,19 +11,15 @@
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import type { HostedActors } from '../../actors/actor-thread.ts';
-import type { LogMemory } from '../../actors/log-memory.ts';
 import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { DISK_FAILED, JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import type { Flight } from '../../shared-memory/flight.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { dropFromUnits } from '../log/chain.ts';
-import type { ClientTimes } from '../log/client-options.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
-import { clientOn } from '../log/thread-client.ts';
+import { type ActorThread, clientOn } from '../log/thread-client.ts';
 import { OVERSHOOT } from '../objects/checkpoints/backpressure.ts';
 import { PendingTrims } from '../recovery/pending-trims.ts';
 import { repair } from '../recovery/repair.ts';
@@ -167,21 +163,17 @@ function throwUnlessTangoError(error: unknown): void {
 /** Opens the store, and returns the function that creates the maintainer on the backend thread. */
 export async function loadMaintainer(
   location: SharedStoreLocation,
-  { thread, times }: { readonly thread: ThreadIndex; readonly times: ClientTimes },
-): Promise<(memory: LogMemory, flight: Flight) => HostedActors> {
+): Promise<(on: ActorThread) => HostedActors> {
   const access = await openStoreAccess(location, true);
-  return (memory, flight) => {
+  return (on) => {
     const client = clientOn({
-      memory,
-      flight,
-      thread,
-      times,
+      ...on,
       repair,
-      gateway: (own) => new SharedFileClient(own, access),
+      upstream: (own) => new SharedFileClient(own, access),
     });
-    const actor = new FileMaintainer(client, client.gateway as SharedFileClient, access);
+    const actor = new FileMaintainer(client, client.upstream as SharedFileClient, access);
     return {
-      specs: [{ id: clientActor(thread), actor }],
+      specs: [{ id: clientActor(on.thread), actor }],
       adopt: () => undefined,
       finish: () => actor.finish(),
       // The thread must not spin: it cannot see how busy the other processes keep the cores.

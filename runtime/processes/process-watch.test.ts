@@ -1,9 +1,9 @@
-import { closeSync, fstatSync, mkdtempSync, openSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, fstatSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { monotonicMs } from '../../shared-memory/real-time.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { ProcessFile, rosterOn } from '../store/process-files.ts';
 import { OtherProcess } from './process-watch.ts';
 
@@ -17,7 +17,7 @@ const otherProcess = suite('process watch');
 
 /** Publishes the two copies of a heartbeat, and returns what a new process concludes from them. */
 function observe(inRecord: Heartbeat | 'foreign', inRoster: Heartbeat, hasLeft = false) {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-other-'));
+  const directory = temporaryDirectory();
   const [own, watching] = [0, 1].map(() => openSync(join(directory, 'log'), 'a+'));
   const store = { directory, file: fstatSync(own, { bigint: true }) };
   const roster = rosterOn(own);
@@ -39,7 +39,6 @@ function observe(inRecord: Heartbeat | 'foreign', inRoster: Heartbeat, hasLeft =
   } finally {
     other.close();
     for (const descriptor of [own, watching]) closeSync(descriptor);
-    rmSync(directory, { recursive: true });
   }
 }
 

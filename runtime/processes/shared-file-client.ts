@@ -31,9 +31,9 @@ import { diskError } from '../log/disk-error.ts';
 import { type InlineSync, untilTrimsDurable, wakeJournal } from '../log/durable-results.ts';
 import {
   type AppendRequest,
-  type GatewayCalls,
   RESERVED_MS_MAX,
   type SharedStoreCalls,
+  type Upstream,
 } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
@@ -49,7 +49,7 @@ import { StoreFollower } from './store-follower.ts';
 import { StoreMember } from './store-member.ts';
 import { StoreWriter } from './store-writer.ts';
 
-export class SharedFileClient implements GatewayCalls, SharedStoreCalls, InlineSync {
+export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync {
   readonly sharedStore: SharedStoreCalls = this;
   readonly cursor: BatchCursor;
   readonly writer: StoreWriter;

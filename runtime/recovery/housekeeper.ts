@@ -15,19 +15,15 @@ import { parentPort } from 'node:worker_threads';
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { FILL_ROUND_POSITIONS_MAX } from '../../actors/config.ts';
-import type { LogMemory } from '../../actors/log-memory.ts';
 import type { Message } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import type { Flight } from '../../shared-memory/flight.ts';
-import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { dropFromUnits, fillPosition } from '../log/chain.ts';
-import type { ClientTimes } from '../log/client-options.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { decidedRunEnd } from '../log/read.ts';
-import { clientOn } from '../log/thread-client.ts';
+import { type ActorThread, clientOn } from '../log/thread-client.ts';
 import { Monitor } from './monitor.ts';
 import { repair } from './repair.ts';
 import { restore } from './restore.ts';
@@ -54,18 +50,13 @@ interface PeriodicTask {
 }
 
 /** Creates the housekeeper and its log client. */
-export function housekeeperOn(
-  thread: ThreadIndex,
-  memory: LogMemory,
-  flight: Flight,
-  times: ClientTimes,
-): Housekeeper {
-  const client = clientOn({ memory, flight, thread, times, repair });
+export function housekeeperOn(on: ActorThread): Housekeeper {
+  const client = clientOn({ ...on, repair });
   const onStalled = (stalled: number, incarnation: number): void => {
     const message: StalledMessage = { stalled, incarnation };
     parentPort?.postMessage(message);
   };
-  return new Housekeeper(client, new Monitor({ client, thread, onStalled }));
+  return new Housekeeper(client, new Monitor({ client, thread: on.thread, onStalled }));
 }
 
 export class Housekeeper implements Actor {

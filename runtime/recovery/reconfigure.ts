@@ -9,7 +9,14 @@
  * reconfiguration, and a spare that the caller had claimed is claimed and wiped again.
  */
 
-import { hostIndexOf, sequencerActor, type UnitId, unitActor } from '../../actors/actor-ids.ts';
+import {
+  hostIndexOf,
+  sequencerActor,
+  type UnitId,
+  unitActor,
+  unitId,
+  unitIndex,
+} from '../../actors/actor-ids.ts';
 import { DRAIN_CHECK_MS, DRAIN_CHECK_MS_MAX } from '../../actors/config.ts';
 import { slowTailOf, tailOf } from '../../actors/log-memory.ts';
 import { type ActorId, MessageType } from '../../actors/message.ts';
@@ -27,13 +34,13 @@ import { NO_SEQUENCER, type Projection, type ProjectionMap } from '../../actors/
 import { REPLACED } from '../../actors/sequencer.ts';
 import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
+import { assert } from '../../shared-memory/assert.ts';
 import { Quiescence } from '../../shared-memory/quiescence.ts';
 import { Deadline, timeoutError } from '../log/deadline.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { call, type Procedure, pause } from '../log/procedure.ts';
 import { pickHostThread } from './placement.ts';
 import { buildSequencer } from './sequencer-build.ts';
-import { claimSpares, type Spare, wipeSpare } from './spares.ts';
 
 /**
  * What a reconfiguration changes. An empty object installs the same projection in the next epoch, which makes
@@ -292,4 +299,60 @@ function assignHostThreads(
 function move(client: LogAccess, actor: ActorId, peers: readonly ActorId[]): void {
   const host = pickHostThread(client.memory, client.map, client.suspects, peers);
   if (host !== undefined) client.memory.hosts.move(hostIndexOf(actor), host);
+}
+
+/** Unit memory that is not in the projection. It is wiped before every use (protocol.md#fresh-spare). */
+interface Spare {
+  readonly index: number;
+  /** The id that the unit will have once it is wiped. */
+  readonly unit: UnitId;
+}
+
+/** Claims up to `count` spares for the calling thread. The caller must unclaim them afterwards. */
+function claimSpares(client: LogAccess, count: number): Spare[] {
+  const { memory, incarnation } = client;
+  const spares: Spare[] = [];
+  for (let index = 0; index < memory.unitCount && spares.length < count; index++) {
+    if (isInProjection(client, index)) continue;
+    const unit = memory.unit(index);
+    const claimant = unit.claimant();
+    if (claimant !== 0 && client.membership.lives(claimant)) continue;
+    if (!unit.claim(claimant, incarnation)) continue;
+    // Check again AFTER the claim: the previous claimant may have just added the unit to the projection.
+    client.refreshProjection();
+    if (isInProjection(client, index)) unit.unclaim(incarnation);
+    else spares.push({ index, unit: unitId(index, unit.tenancy() + 1) });
+  }
+  return spares;
+}
+
+/** Returns whether there is a spare that no live thread has claimed. */
+export function hasSpare(client: LogAccess): boolean {
+  const { memory, membership } = client;
+  return [...Array(memory.unitCount).keys()].some((index) => {
+    const claimant = memory.unit(index).claimant();
+    return (claimant === 0 || !membership.lives(claimant)) && !isInProjection(client, index);
+  });
+}
+
+function isInProjection({ map }: LogAccess, index: number): boolean {
+  return map.units().some((unit) => unitIndex(unit) === index);
+}
+
+/**
+ * Wipes a spare and gives it the watermark of its new chain. Call it only after waiting for quiescence, so
+ * that no thread is still using the spare's memory under an earlier projection.
+ */
+function wipeSpare({ memory }: LogAccess, spare: Spare, next: Projection): void {
+  const { extents } = next.ranges[next.ranges.length - 1];
+  const extent = extents.find(({ chain }) => chain.includes(spare.unit));
+  assert(extent !== undefined, 'a spare that is used must be in the active range');
+  const others = extent.chain.filter((unit) => unit !== spare.unit);
+  const survivor = others.find((unit) => memory.unitAt(unitIndex(unit)) === unit);
+  const watermark = survivor === undefined ? extent.start : memory.unit(survivor).slots.watermark();
+  const tenancy = memory.unit(spare.index).wipe(watermark, next.epoch - 1);
+  assert(
+    unitId(spare.index, tenancy) === spare.unit,
+    'a claimed spare must have only one claimant',
+  );
 }

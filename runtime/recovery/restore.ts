@@ -9,9 +9,8 @@ import type { LogAccess } from '../log/log-access.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { actorsAt, pickHostThread } from './placement.ts';
 import { rebuildOne } from './rebuild.ts';
-import { reconfigure } from './reconfigure.ts';
+import { hasSpare, reconfigure } from './reconfigure.ts';
 import { diagnose } from './repair.ts';
-import { hasSpare } from './spares.ts';
 
 export function* restore(client: LogAccess): Procedure<void> {
   client.refreshProjection();

@@ -27,8 +27,8 @@ export function* checkpointStreams(
   positionsMin = INTERVAL_POSITIONS_MIN,
 ): Procedure<void> {
   const { sequencer, capabilities, sizes, usage } = client.memory;
-  // Write no checkpoints to etcd. With a shared store, only a client that has a gateway writes them.
-  if (!capabilities.appendsLocally && client.gateway?.sharedStore === undefined) return;
+  // Write no checkpoints to etcd. With a shared store, only a client that has an Upstream writes them.
+  if (!capabilities.appendsLocally && client.upstream?.sharedStore === undefined) return;
   // A store grants no positions while open() verifies it. An append would keep a core busy until then.
   if (sizes.isKept && sequencer.grantLimit() <= sequencer.durableMark()) return;
   const intervalPositions = Math.max(positionsMin, POSITIONS_PER_STREAM * sequencer.streamsKnown);

@@ -12,10 +12,9 @@ import type { LogClient } from '../log/log-client.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { applyProjectionChange, type ProjectionChange } from '../recovery/projection-change.ts';
 import { repair } from '../recovery/repair.ts';
-import { HOUSEKEEPER } from './routes.ts';
 import type { SimulatedLog } from './simulated-log.ts';
 import type { Observer } from './simulated-observer.ts';
-import type { SimulatedThread } from './simulated-thread.ts';
+import { HOUSEKEEPER, type SimulatedThread } from './simulated-thread.ts';
 
 const STALL_LEAST_MS = 1;
 const STALL_LONGEST_MS = 100_000;

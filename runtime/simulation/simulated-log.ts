@@ -35,10 +35,9 @@ import { Housekeeper } from '../recovery/housekeeper.ts';
 import { Monitor } from '../recovery/monitor.ts';
 import { HostedActor, type MidStepStalls, type Slowness } from './hosted-actor.ts';
 import { Operation, type Outcome } from './operation.ts';
-import { ABSENT, HOUSEKEEPER, JOURNAL, simulationId } from './routes.ts';
 import { type MemoryListener, SimulatedMemory } from './simulated-memory.ts';
 import { Supervisor } from './simulated-supervisor.ts';
-import { SimulatedThread } from './simulated-thread.ts';
+import { ABSENT, HOUSEKEEPER, JOURNAL, SimulatedThread, simulationId } from './simulated-thread.ts';
 import { TestLog, type TestLogOptions } from './test-log.ts';
 
 export interface SimulatedLogOptions

@@ -14,9 +14,8 @@ import type { LogClient } from '../log/log-client.ts';
 import { Housekeeper } from '../recovery/housekeeper.ts';
 import { actorsAt } from '../recovery/placement.ts';
 import type { HostedActor } from './hosted-actor.ts';
-import { HOUSEKEEPER, JOURNAL } from './routes.ts';
 import { replace } from './simulated-memory.ts';
-import type { SimulatedThread } from './simulated-thread.ts';
+import { HOUSEKEEPER, JOURNAL, type SimulatedThread } from './simulated-thread.ts';
 
 const POLL_MS = 2;
 

@@ -2,6 +2,14 @@
  * A thread of a simulated log: its record in the thread table, its flight, and the simulator actors that it
  * hosts. When one of these actors dies, they all die.
  */
+
+import {
+  clientActor,
+  clientThreadOf,
+  isUnitActor,
+  SEQUENCERS_MAX,
+  UNIT_MEMORIES_MAX,
+} from '../../actors/actor-ids.ts';
 import type { ActorId } from '../../actors/message.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { Flight } from '../../shared-memory/flight.ts';
@@ -45,4 +53,21 @@ export class SimulatedThread {
     for (const id of this.hosted) if (!isAlive(id)) return true;
     return false;
   }
+}
+
+export const HOUSEKEEPER = clientActor(0x100);
+export const JOURNAL = clientActor(0x101);
+/** The id of a receiver that never exists. */
+export const ABSENT: ActorId = 0xffff;
+
+/**
+ * Actor ids in the simulator. In production, a message goes to the thread that hosts its receiver at send
+ * time, and several threads may briefly serve the same actor. The simulator therefore has a separate id for
+ * each pair of actor and host thread.
+ *
+ * Returns the simulator's id for `actor` on `thread`. A client has only one id.
+ */
+export function simulationId(actor: ActorId, thread: ThreadIndex): ActorId {
+  if (clientThreadOf(actor) !== NO_THREAD) return actor;
+  return actor + thread * (isUnitActor(actor) ? UNIT_MEMORIES_MAX : SEQUENCERS_MAX);
 }

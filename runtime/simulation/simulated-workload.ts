@@ -21,12 +21,12 @@ import { restore } from '../recovery/restore.ts';
 import type { MidStepStalls } from './hosted-actor.ts';
 import { auditLog } from './log-audit.ts';
 import { checkLog, type FinalState, type LoggedOperation } from './log-checker.ts';
-import { HOUSEKEEPER } from './routes.ts';
 import { Chaos, type ChaosPlan, drawChaos } from './simulated-chaos.ts';
 import { SimulatedClients, STREAMS } from './simulated-clients.ts';
 import { Invariants } from './simulated-invariants.ts';
 import { SEQUENCER, SimulatedLog, type SimulatedLogOptions } from './simulated-log.ts';
 import { Observer } from './simulated-observer.ts';
+import { HOUSEKEEPER } from './simulated-thread.ts';
 
 /** The faults end at this time, or earlier if the clients finish first. */
 const FAULTS_END_MS = 4000;

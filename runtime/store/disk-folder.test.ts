@@ -3,6 +3,7 @@ import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { DiskFolder, makeFolder, type SystemCalls } from './disk-folder.ts';
 import { isFull, writeFully } from './file-system.ts';
 
@@ -11,11 +12,7 @@ const disk = suite('disk folder');
 let path = '';
 
 disk.before.each(() => {
-  path = fs.mkdtempSync(join(tmpdir(), 'tangolog-disk-'));
-});
-
-disk.after.each(() => {
-  fs.rmSync(path, { recursive: true, force: true });
+  path = temporaryDirectory();
 });
 
 function bytes(text: string): Uint8Array {

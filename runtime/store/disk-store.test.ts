@@ -1,13 +1,5 @@
-import fs, {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readlinkSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import fs, { existsSync, readdirSync, readlinkSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -17,6 +9,7 @@ import { allocateLog, LogMemory } from '../../actors/log-memory.ts';
 import { firstProjection } from '../../actors/projection.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { journalOn } from '../journal/journal.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import { open } from '../open.ts';
@@ -35,10 +28,8 @@ const diskStore = suite('disk store');
 let directory = '';
 
 diskStore.before.each(() => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-store-'));
+  directory = temporaryDirectory();
 });
-
-diskStore.after.each(() => rmSync(directory, { recursive: true }));
 
 /** Opens the store and closes it without running a journal, as after a crash. Returns the log's memory. */
 async function fill(options: OpenOptions): Promise<LogMemory> {
@@ -119,8 +110,8 @@ diskStore('a position granted while the log is closing is not granted again', as
 function startJournal(memory: LogMemory): HostedActors {
   const thread = memory.threads.claim(0, 1);
   const flight = new Flight(memory.threads, thread);
-  const store = fs.statSync(join(directory, STORE_NAME), { bigint: true });
-  const journal = journalOn({ thread, times: DEFAULT_TIMES, directory, store }, memory, flight);
+  const file = fs.statSync(join(directory, STORE_NAME), { bigint: true });
+  const journal = journalOn({ thread, times: DEFAULT_TIMES, memory, flight }, { directory, file });
   const now = (): number => performance.now();
   journal.specs[0].actor.start?.({ self: 0, now, random: () => 0, send() {}, after() {} });
   return journal;

@@ -158,21 +158,13 @@ export class SegmentWriter {
     const { offset } = this.#end;
     const fileOffset = segmentOffset(this.segments.index ?? 0, this.#shape.segmentBytes) + offset;
     const segments = this.segments.count;
-    const {
-      trimMark,
-      threads,
-      window,
-      hasNoTrims = false,
-      unsynced = 0,
-      isTrimForced = false,
-    } = head;
     const whole = {
-      trimMark,
-      threads,
-      window,
-      hasNoTrims,
-      unsynced,
-      isTrimForced,
+      trimMark: head.trimMark,
+      threads: head.threads,
+      window: head.window,
+      hasNoTrims: head.hasNoTrims ?? false,
+      unsynced: head.unsynced ?? 0,
+      isTrimForced: head.isTrimForced ?? false,
       number: number + 1,
       before,
       first,

@@ -1,21 +1,12 @@
-import {
-  chmodSync,
-  existsSync,
-  lstatSync,
-  mkdtempSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, existsSync, lstatSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { inFolder, removeUnusable } from './side-files.ts';
 
 const sideFiles = suite('side files');
-const root = mkdtempSync(join(tmpdir(), 'tangolog-side-'));
-sideFiles.after(() => rmSync(root, { recursive: true }));
+const root = temporaryDirectory();
 const denied = Object.assign(new Error('denied'), { code: 'EPERM' });
 
 sideFiles('on Windows, the file that has replaced a lingering file is not removed', () => {

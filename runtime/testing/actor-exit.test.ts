@@ -64,7 +64,7 @@ for (const link of ['mailbox', 'direct'] as const) {
         }
       };
       const lanes = Promise.all(Array.from({ length: 16 }, lane));
-      while (done.length < 200) await new Promise((resolve) => setTimeout(resolve, 1));
+      await until('the load', () => done.length >= 200);
       await within(DEADLINE_MS, 'the kill', tango.kill(servedBy(what)));
       killed = true;
       await within(DEADLINE_MS, 'the completion of all appends in flight', lanes);

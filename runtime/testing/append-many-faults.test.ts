@@ -1,11 +1,11 @@
 /** `log.appendMany` with competing calls, reconfigurations, restarts and a full log, on every backend. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
 import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
+import { errorOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { ETCD_VERSION, EtcdCluster } from '../cluster/testing/etcd-cluster.ts';
 import { open } from '../open.ts';
@@ -14,12 +14,11 @@ import type { Tango } from '../tango.ts';
 
 const DEADLINE_MS = 30_000;
 const faults = suite('appendMany with faults');
-const folder = mkdtempSync(join(tmpdir(), 'tangolog-append-many-faults-'));
+const folder = temporaryDirectory();
 let etcd: EtcdCluster | undefined;
 
 faults.after(async () => {
   await etcd?.stop();
-  rmSync(folder, { recursive: true, force: true });
 });
 
 function payloadsOf(name: string, count: number): Buffer[] {
@@ -43,12 +42,6 @@ async function checkLog({ log }: Tango, name: string, positions: readonly number
     if (text.startsWith(name)) found.push(`${text} at ${position}`);
   }
   assert.is(found.join('\n'), positions.map((at, i) => `${name}${i} at ${at}`).join('\n'));
-}
-
-async function rejection(call: Promise<unknown>): Promise<TangoError> {
-  const error = await call.catch((thrown) => thrown);
-  if (error instanceof TangoError) return error;
-  throw new Error('the call must fail with a TangoError');
 }
 
 const STORES: Record<string, (name: string) => Promise<OpenOptions>> = {
@@ -93,7 +86,7 @@ for (const [store, optionsOf] of someOf(Object.entries(STORES), 1)) {
       entryBytesMax: 4096,
     };
     await using(options, async (tango) => {
-      const error = await rejection(tango.log.appendMany(payloadsOf('a', 4000)));
+      const error = await errorOf(tango.log.appendMany(payloadsOf('a', 4000)));
       const { code, index, positions = [] } = error;
       assert.equal([code, index], ['ERR_LOG_FULL', positions.length]);
       assert.ok(positions.length > 0);

@@ -1,11 +1,10 @@
 /** `log.appendMany` on real threads, on both links and every backend. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { errorOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { MemoryCluster } from '../cluster/testing/memory-cluster.ts';
 import { open } from '../open.ts';
@@ -16,8 +15,7 @@ import { openInThread } from './in-thread-log.ts';
 
 const DEADLINE_MS = 30_000;
 const appendMany = suite('appendMany');
-const folder = mkdtempSync(join(tmpdir(), 'tangolog-append-many-'));
-appendMany.after(() => rmSync(folder, { recursive: true, force: true }));
+const folder = temporaryDirectory();
 
 /** Returns distinct payloads of various sizes, including some large ones. */
 function payloadsOf(count: number): Buffer[] {
@@ -45,15 +43,6 @@ function checkEntries(log: SharedLog, positions: readonly number[]): void {
     assert.ok(entry.kind === 'data' && payload.equals(entry.payload), `payload ${i}`);
     assert.ok(i === 0 || positions[i] > positions[i - 1]);
   }
-}
-
-async function rejection(call: Promise<unknown>): Promise<TangoError> {
-  const error = await call.then(
-    () => undefined,
-    (thrown) => thrown,
-  );
-  assert.instance(error, TangoError);
-  return error;
 }
 
 async function appendsCopiesInOrder({ log }: Tango): Promise<void> {
@@ -98,12 +87,12 @@ appendMany('appends copies of the payloads in order: cluster', async () => {
 
 for (const link of ['direct', 'mailbox'] as const) {
   appendMany(`reports the prefix that fits in a full log: ${link}`, () =>
-    using(open({ link, logBytes: 2 ** 18, entryBytesMax: 4096 }), async ({ log }) => {
+    using(open({ link, logBytes: 2 ** 18, entryBytesMax: 4096, holeFillMs: 60_000 }), async ({ log }) => {
       const empty = new Uint8Array(0);
-      const invalid = await rejection(log.appendMany([empty, new Uint8Array(4097)]));
+      const invalid = await errorOf(log.appendMany([empty, new Uint8Array(4097)]));
       assert.equal([invalid.code, invalid.index, log.tailSync()], ['ERR_ENTRY_TOO_LARGE', 1, 0]);
-      assert.is((await rejection(log.appendMany(empty as never))).code, 'ERR_INVALID_ARGUMENT');
-      const { code, index, positions = [] } = await rejection(log.appendMany(payloadsOf(9000)));
+      assert.is((await errorOf(log.appendMany(empty as never))).code, 'ERR_INVALID_ARGUMENT');
+      const { code, index, positions = [] } = await errorOf(log.appendMany(payloadsOf(9000)));
       assert.equal(
         [code, index, log.tailSync()],
         ['ERR_LOG_FULL', positions.length, positions.length],
@@ -118,7 +107,7 @@ for (const link of ['direct', 'mailbox'] as const) {
     const controller = new AbortController();
     const aborted = tango.log.appendMany(payloadsOf(5000), { signal: controller.signal });
     controller.abort();
-    assert.is((await rejection(aborted)).code, 'ERR_ABORTED');
+    assert.is((await errorOf(aborted)).code, 'ERR_ABORTED');
     const appended = tango.log.appendMany(payloadsOf(3000));
     await tango.close();
     const positions = await within(DEADLINE_MS, 'the appends', appended);

@@ -2,6 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
 import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { attach } from '../open.ts';
 import type { OpenOptions } from '../options/open-options.ts';
@@ -33,15 +34,6 @@ async function startWorker(tango: Tango): Promise<AttachedWorker> {
 
 function soon<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
-}
-
-async function codeOf(promise: Promise<unknown>): Promise<string> {
-  try {
-    await soon('a settled promise', promise);
-    return 'no error';
-  } catch (error) {
-    return error instanceof TangoError ? error.code : `not a TangoError: ${error}`;
-  }
 }
 
 attaching.after.each(async () => {

@@ -1,8 +1,9 @@
 /** An open log that is not in use consumes almost no CPU time. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
-import { within } from '../../shared-memory/testing/within.ts';
+import { sleep, within } from '../../shared-memory/testing/within.ts';
 import { open } from '../open.ts';
 import type { Tango } from '../tango.ts';
 import { AttachedWorker } from './attached-worker.ts';
@@ -10,13 +11,11 @@ import { AttachedWorker } from './attached-worker.ts';
 const QUIET_MS = IS_LONG ? 1500 : 300;
 /** The delay before each measurement, so that leftover work can finish. */
 const SETTLE_MS = IS_LONG ? 300 : 100;
-const LOAD_MS = IS_LONG ? 500 : 100;
 const TRIES = 30;
 /** The maximum CPU usage, as a fraction of one core. */
 const SHARE_MAX = 0.05;
 const DEADLINE_MS = 20_000;
-/** The minimum number of entries in the load, however slow the machine is. */
-const TAIL_MIN = 300;
+const LOAD_ENTRIES = IS_LONG ? 10_000 : 1000;
 
 const idle = suite('idle');
 
@@ -33,13 +32,11 @@ idle.after(async () => {
   await within(DEADLINE_MS, 'the close', tango.close());
 });
 
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-
 /** Measures the CPU time of the whole process over `ms`, as a fraction of one core. */
 async function share(ms: number): Promise<number> {
   const start = performance.now();
   const before = process.cpuUsage();
-  await pause(ms);
+  await sleep(ms);
   const { user, system } = process.cpuUsage(before);
   return (user + system) / 1000 / (performance.now() - start);
 }
@@ -52,7 +49,7 @@ async function share(ms: number): Promise<number> {
 async function checkQuiet(when: string): Promise<void> {
   const shares: string[] = [];
   for (let i = 0; i < TRIES; i++) {
-    await pause(SETTLE_MS);
+    await sleep(SETTLE_MS);
     const used = await share(QUIET_MS);
     if (used < SHARE_MAX) return;
     shares.push(`${(100 * used).toFixed(2)} %`);
@@ -65,9 +62,8 @@ idle('is idle while no thread makes a request', async () => {
 });
 
 idle('is idle again after load from every thread has stopped', async () => {
-  const end = performance.now() + LOAD_MS;
   const payload = new Uint8Array(100);
-  while (performance.now() < end || tango.log.tailSync() < TAIL_MIN) {
+  while (tango.log.tailSync() < LOAD_ENTRIES) {
     const own = Array.from({ length: 50 }, () => tango.log.append(payload, { streams: [1] }));
     const others = workers.map((worker) => worker.call('append', 50, 'load'));
     await within(DEADLINE_MS, 'the load', Promise.all([...own, ...others]));

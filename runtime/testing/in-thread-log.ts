@@ -134,7 +134,7 @@ function startActors(memory: LogMemory, times: ClientTimes) {
     const flight = new Flight(memory.threads, thread);
     const client = { memory, flight, thread, times, repair };
     if (thread === memory.sizes.actorThreads - 1) {
-      return hostOn(thread, memory, flight, housekeeperOn(thread, memory, flight, times));
+      return hostOn(thread, memory, flight, housekeeperOn({ thread, memory, flight, times }));
     }
     if (thread !== gatewayThread(memory.sizes)) return hostOn(thread, memory, flight);
     gateway = new Gateway(clientOn(client), () => {});

@@ -2,6 +2,7 @@
  * Reconfiguration on real threads: thread failures, closing during a reconfiguration, and argument
  * validation.
  */
+
 import { readdirSync } from 'node:fs';
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises';
 import { suite } from 'uvu';
@@ -9,6 +10,7 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { IS_LONG, inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
+import { errorOf } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { DataEntry, Position } from '../log/log-entry.ts';
 import { attach, open } from '../open.ts';
@@ -44,16 +46,6 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 async function textAt({ log }: Tango, position: Position): Promise<string> {
   const entry = await within(DEADLINE_MS, `reading ${position}`, log.read(position));
   return entry.kind === 'data' ? new TextDecoder().decode(entry.payload) : entry.kind;
-}
-
-async function failed(promise: Promise<unknown>): Promise<TangoError> {
-  const ended = promise.then(
-    () => undefined,
-    (error: unknown) => error,
-  );
-  const error = await within(DEADLINE_MS, 'a rejection', ended);
-  assert.instance(error, TangoError);
-  return error as TangoError;
 }
 
 async function played({ log }: Tango, stream: number): Promise<Position[]> {
@@ -160,7 +152,7 @@ for (const link of LINKS) {
       }
     }
     const rejected = tango.log.append(bytes('red'), { streams: [RED] });
-    assert.is((await failed(rejected)).code, 'ERR_UNSUPPORTED');
+    assert.is((await errorOf(rejected)).code, 'ERR_UNSUPPORTED');
     await tango.log.reconfigure({ sequencer: 'replace' });
     const second = await tango.log.append(bytes('red'), { streams: [RED] });
     assert.ok(second > Math.max(...positions));
@@ -244,7 +236,7 @@ for (const link of LINKS) {
     for (const unit of [0, 1]) memory.unit(unit).markLost();
     await until('the loss to be noticed', () => tango.log.projection().epoch > 1);
     for (const operation of ['read', 'fill', 'trim'] as const) {
-      const error = await failed(tango.log[operation](last));
+      const error = await errorOf(tango.log[operation](last));
       assert.is(error.code, 'ERR_CORRUPT');
       assert.is(error.position, last);
       assert.match(error.message, `${last}`);
@@ -255,7 +247,7 @@ for (const link of LINKS) {
     const all = (async () => {
       for await (const _ of tango.log.entries()) assert.unreachable('nothing comes before it');
     })();
-    assert.is((await failed(all)).code, 'ERR_CORRUPT');
+    assert.is((await errorOf(all)).code, 'ERR_CORRUPT');
     // Appends still complete when no unused spare is left.
     const { chain } = tango.log.projection().ranges.at(-1)?.extents[0] ?? { chain: [] };
     assert.is(chain.length, 2);
@@ -337,11 +329,11 @@ const INVALID_CHANGES: readonly [name: string, change: unknown, text: RegExp][] 
 reconfiguration('an invalid request is rejected and changes nothing', async () => {
   const tango = await opening({ spareUnits: 2 });
   for (const [name, change, text] of INVALID_CHANGES) {
-    const error = await failed(tango.log.reconfigure(change as ProjectionChange));
+    const error = await errorOf(tango.log.reconfigure(change as ProjectionChange));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT', name);
     assert.match(error.message, text, name);
   }
-  const beyond = await failed(tango.log.reconfigure({ add: 4 }));
+  const beyond = await errorOf(tango.log.reconfigure({ add: 4 }));
   assert.is(beyond.code, 'ERR_LOG_FULL');
   assert.match(beyond.message, /add=4, spare=2/);
   await tango.log.append(bytes('still there'));
@@ -350,14 +342,14 @@ reconfiguration('an invalid request is rejected and changes nothing', async () =
 reconfiguration('the last replica of a position is not removed', async () => {
   const single = await opening({ storageUnits: 1, replicas: 1, spareUnits: 1 });
   await single.log.append(bytes('only here'));
-  const error = await failed(single.log.reconfigure({ remove: 0 }));
+  const error = await errorOf(single.log.reconfigure({ remove: 0 }));
   assert.is(error.code, 'ERR_INVALID_ARGUMENT');
   assert.match(error.message, /last replica of positions \[0, the tail\).*remove=0/);
   assert.is(single.log.projection().epoch, 1);
 
   const double = await opening({ spareUnits: 0 });
   assert.equal((await double.log.reconfigure({ remove: 0 })).ranges[0].extents[0].chain, [1]);
-  assert.is((await failed(double.log.reconfigure({ remove: 1 }))).code, 'ERR_INVALID_ARGUMENT');
+  assert.is((await errorOf(double.log.reconfigure({ remove: 1 }))).code, 'ERR_INVALID_ARGUMENT');
 });
 
 reconfiguration('an idle client reads entries from their new location', async () => {
@@ -382,7 +374,7 @@ reconfiguration('a rejected change has no effect and blocks no thread', async ()
   const tango = await opening({ spareUnits: 2 });
   const before = tango.log.projection();
   for (const add of [4, 64]) {
-    const error = await failed(tango.log.reconfigure({ add }));
+    const error = await errorOf(tango.log.reconfigure({ add }));
     assert.is(error.code, 'ERR_LOG_FULL');
     assert.match(error.message, new RegExp(`add=${add}`));
   }
@@ -404,7 +396,7 @@ reconfiguration('handles the same request twice, sequentially and concurrently',
   for (const { ranges } of await within(DEADLINE_MS, 'removals', Promise.all(removals))) {
     assert.not(ranges.some(({ extents }) => extents.some(({ chain }) => chain.includes(1))));
   }
-  assert.match((await failed(tango.log.reconfigure({ remove: 1 }))).message, /remove.*1/);
+  assert.match((await errorOf(tango.log.reconfigure({ remove: 1 }))).message, /remove.*1/);
 
   const growth = [tango.log.reconfigure({ add: 2 }), tango.log.reconfigure({ add: 2 })];
   const ends = await within(DEADLINE_MS, 'growth', Promise.allSettled(growth));

@@ -1,9 +1,11 @@
 /** The contract tests that every ClusterLog implementation must pass. */
+
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { ClusterLog } from '../cluster-log.ts';
 import { Recorder } from './recorder.ts';
@@ -38,19 +40,6 @@ export async function opened(fixture: Fixture, from = 0, first = 0): Promise<Ope
 /** Appends `text` as a batch that counts as `entries` entries, by default one per character. */
 export function appendText(log: ClusterLog, text: string, entries = text.length): Promise<number> {
   return within(WAIT_MS, `append ${text}`, log.append(entries, Buffer.from(text), { text }));
-}
-
-function codeOf(error: unknown): string {
-  return (error as { code: string }).code;
-}
-
-async function rejection(promise: Promise<unknown>): Promise<unknown> {
-  try {
-    await promise;
-  } catch (error) {
-    return error;
-  }
-  throw new Error('expected a rejection');
 }
 
 export function testContract(test: Test, makeFixture: () => Fixture): void {
@@ -189,7 +178,7 @@ function testStatusTexts(test: Test, open: Open): void {
     assert.equal([...late.seen.alive.values()].sort(), ['', '', '9: äöü']);
     await a.log.close();
     await until('it is gone', () => !b.seen.alive.has(process));
-    assert.is(codeOf(await rejection(a.log.publish('more'))), 'ERR_CLOSED');
+    assert.is(await codeOf(a.log.publish('more')), 'ERR_CLOSED');
     assert.equal(
       [a, b, late].flatMap(({ seen }) => seen.violations),
       [],
@@ -228,7 +217,7 @@ function testTrimAndClose(test: Test, open: Open): void {
     await Promise.all(appends);
     await log.close();
     const calls = [() => log.append(1, Buffer.from('x'), {}), () => log.sync(), () => log.trim(1)];
-    for (const call of calls) assert.is(codeOf(await rejection(call())), 'ERR_CLOSED');
+    for (const call of calls) assert.is(await codeOf(call()), 'ERR_CLOSED');
     assert.is(seen.end, undefined);
     const next = await open();
     assert.is(next.seen.batches.length, 3);

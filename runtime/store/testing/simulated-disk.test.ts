@@ -1,9 +1,7 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
+import { codeOfSync, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { DiskFolder } from '../disk-folder.ts';
 import { type Folder, type OpenFile, writeFully } from '../file-system.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
@@ -55,17 +53,8 @@ function opened(folder: Folder): OpenFile {
   return file;
 }
 
-function codeOf(call: () => unknown): string | undefined {
-  try {
-    call();
-    return undefined;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code;
-  }
-}
-
 simulated('behaves like a real folder', () => {
-  const path = mkdtempSync(join(tmpdir(), 'tangolog-disk-'));
+  const path = temporaryDirectory();
   const random = new Random(1);
   const folders: Folder[] = [new DiskFolder(path), new SimulatedDisk()];
   const names = ['a', 'b', 'c'];
@@ -74,10 +63,10 @@ simulated('behaves like a real folder', () => {
   const both = (what: string, call: (folder: Folder) => unknown): void => {
     const [real, other] = folders.map((folder) => {
       let result: unknown;
-      const code = codeOf(() => {
+      const code = codeOfSync(() => {
         result = call(folder);
       });
-      return code ?? result;
+      return code === 'none' ? result : code;
     });
     assert.equal(other, real, what);
     seen.add(`${what} ${typeof real}`);
@@ -103,7 +92,6 @@ simulated('behaves like a real folder', () => {
     const what = random.pick([...Object.keys(calls), 'write', 'write', 'read', 'read']);
     both(what, calls[what]);
   }
-  rmSync(path, { recursive: true });
   for (const what of ['rename string', 'rename undefined', 'read object', 'read undefined']) {
     assert.ok(seen.has(what), what);
   }
@@ -241,9 +229,9 @@ simulated('fails the chosen call, once or permanently', () => {
   for (const isPermanent of [false, true]) {
     const { disk, file } = diskWith('a');
     disk.calls.fail({ code: 'EIO', call: 3, isPermanent: isPermanent });
-    const codes = Array.from({ length: 5 }, () => codeOf(() => file.write(sectors('X'), 0)));
-    const later = isPermanent ? 'EIO' : undefined;
-    assert.equal(codes, [undefined, undefined, 'EIO', later, later]);
+    const codes = Array.from({ length: 5 }, () => codeOfSync(() => file.write(sectors('X'), 0)));
+    const later = isPermanent ? 'EIO' : 'none';
+    assert.equal(codes, ['none', 'none', 'EIO', later, later]);
     assert.is(disk.calls.failures, isPermanent ? 3 : 1);
     assert.is(disk.calls.counts.write, 5);
   }
@@ -254,11 +242,11 @@ simulated('reads from a full disk, and writes nothing to it', () => {
   disk.calls.fail({ code: 'ENOSPC', call: 1, isPermanent: true });
   assert.is(file.read(new Uint8Array(SECTOR), 0), SECTOR);
   assert.is(
-    codeOf(() => file.write(sectors('X'), 0)),
+    codeOfSync(() => file.write(sectors('X'), 0)),
     'ENOSPC',
   );
   assert.is(
-    codeOf(() => disk.create('log.new')),
+    codeOfSync(() => disk.create('log.new')),
     'ENOSPC',
   );
   disk.remove('log.new');
@@ -271,7 +259,7 @@ simulated('fails only the chosen kinds of call', () => {
   file.sync();
   file.write(sectors('X'), 0);
   assert.is(
-    codeOf(() => file.sync()),
+    codeOfSync(() => file.sync()),
     'EIO',
   );
 });

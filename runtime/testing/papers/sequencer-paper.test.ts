@@ -169,8 +169,10 @@ onBothLinks("an old sequencer's replies are ignored", {}, (make) => {
   assert.is(textOf(readComplete(carla, 4)), 'complete');
   log.resume(CARLA);
   for (const type of [SEQUENCER_NEXT, SEQUENCER_TAILS]) {
-    const old = log.ran(CARLA, () => ask(sequencerActor(0), type, 1, { extra: [RED] }));
-    assert.is(old.outcome, SlotOutcome.SEALED);
+    for (const to of [sequencerActor(0), log.map().sequencer]) {
+      const old = log.ran(CARLA, () => ask(to, type, 1, { extra: [RED] }));
+      assert.is(old.outcome, SlotOutcome.SEALED);
+    }
   }
   for (const unit of [0, 1]) {
     const write = { position: 3, value: 64 };

@@ -233,9 +233,9 @@ export class SimulatedProcess {
     this.#addPoints(thread, memory, flight);
     const client = clientOn({
       ...{ memory, flight, thread: index, times: DEFAULT_TIMES, repair },
-      gateway: (own) => new SharedFileClient(own, access),
+      upstream: (own) => new SharedFileClient(own, access),
     });
-    const file = client.gateway as SharedFileClient;
+    const file = client.upstream as SharedFileClient;
     const actor = isMaintainer ? new FileMaintainer(client, file, access) : client;
     this.#host(clientActor(index), actor, thread);
     return { thread, client, file, isBusy: false, hold: undefined };
