@@ -22,12 +22,12 @@ export type {
   DataEntry,
   JunkEntry,
   LogEntry,
+  PlayedEntry,
   Position,
   StreamId,
   TrimmedEntry,
   WriterId,
 } from './runtime/log/log-entry.ts';
-export type { PlayedEntry } from './runtime/log/played-entry.ts';
 export type { ObjectBinding } from './runtime/objects/base/object-binding.ts';
 export type { FrozenState, Restoring } from './runtime/objects/base/object-state.ts';
 export type { ObjectType } from './runtime/objects/base/object-type.ts';

@@ -1,12 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../common/tango-error.ts';
 import { onlyIf } from '../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../shared-memory/testing/fixtures.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
 import { isBacklogFull, listen, newAddress, readLine } from './local-socket.ts';
 import { removeStaleSockets } from './socket-file.ts';
@@ -75,27 +75,23 @@ localSocket('has paths that fit where sockets are files', () => {
 onlyIf(process.platform !== 'win32', localSocket)(
   'removes the files of processes that are gone, and nothing else',
   async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'tangolog-sockets-'));
-    try {
-      const dead = spawnSync(process.execPath, ['--version']).pid;
-      const [left, leftToo, foreign, note, alive] = [
-        `tangolog-${dead}-0123456789ab`,
-        `tangolog-${dead}-0123456789ab-12`,
-        `other-${dead}-0123456789ab`,
-        `tangolog-${dead}-ba9876543210`,
-        `tangolog-${process.pid}-0123456789ab`,
-      ];
-      for (const name of [left, leftToo, foreign, alive]) {
-        const server = createServer();
-        servers.push(server);
-        await listen(server, join(folder, name));
-      }
-      writeFileSync(join(folder, note), 'no socket');
-      removeStaleSockets(folder);
-      assert.equal(readdirSync(folder).sort(), [foreign, alive, note].sort());
-    } finally {
-      rmSync(folder, { recursive: true });
+    const folder = temporaryDirectory();
+    const dead = spawnSync(process.execPath, ['--version']).pid;
+    const [left, leftToo, foreign, note, alive] = [
+      `tangolog-${dead}-0123456789ab`,
+      `tangolog-${dead}-0123456789ab-12`,
+      `other-${dead}-0123456789ab`,
+      `tangolog-${dead}-ba9876543210`,
+      `tangolog-${process.pid}-0123456789ab`,
+    ];
+    for (const name of [left, leftToo, foreign, alive]) {
+      const server = createServer();
+      servers.push(server);
+      await listen(server, join(folder, name));
     }
+    writeFileSync(join(folder, note), 'no socket');
+    removeStaleSockets(folder);
+    assert.equal(readdirSync(folder).sort(), [foreign, alive, note].sort());
   },
 );
 
@@ -123,8 +119,9 @@ localSocket('reads exactly one line, however it is fragmented', async () => {
     const lines: string[] = [];
     readLine(listener, (line) => lines.push(line));
     for (const piece of pieces) {
+      const bytes = listener.bytesRead + piece.length;
       speaker.write(piece);
-      await new Promise((resolve) => setTimeout(resolve, 5));
+      await until('the piece arrives', () => listener.bytesRead === bytes);
     }
     await until('a line', () => lines.length > 0);
     listener.resume();

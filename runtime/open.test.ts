@@ -1,13 +1,12 @@
 import { spawn } from 'node:child_process';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { extname, join } from 'node:path';
+import { extname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mailboxBytes } from '../actors/log-memory.ts';
-import { TangoError } from '../common/tango-error.ts';
+import type { TangoError } from '../common/tango-error.ts';
 import { inLongRun, onlyIf, someOf } from '../shared-memory/testing/amounts.ts';
+import { errorOf, temporaryDirectory } from '../shared-memory/testing/fixtures.ts';
 import { within } from '../shared-memory/testing/within.ts';
 import { attach, open } from './open.ts';
 import { checkOpenOptions, defaultAttachMax, type OpenOptions } from './options/open-options.ts';
@@ -31,15 +30,6 @@ async function openLog(options: OpenOptions = SMALL): Promise<Tango> {
 
 function withinDeadline<T>(what: string, promise: Promise<T>): Promise<T> {
   return within(DEADLINE_MS, what, promise);
-}
-
-async function failed(promise: Promise<unknown>): Promise<TangoError> {
-  const thrown = await withinDeadline('a rejection', promise).then(
-    () => undefined,
-    (error: unknown) => error,
-  );
-  assert.instance(thrown, TangoError);
-  return thrown as TangoError;
 }
 
 /** Lists the resources, such as threads and sockets, that keep this process alive. Ignores timers. */
@@ -81,7 +71,7 @@ inLongRun(opening)('names the option to lower if memory runs out', async () => {
     [{ ...SMALL, attachMax: 1024 }, /lower attachMax=1024 or actorThreads=\d+$/],
   ];
   for (const [options, message] of cases) {
-    const error = await withMemory(100 * MIB, () => failed(open(options)));
+    const error = await withMemory(100 * MIB, () => errorOf(open(options)));
     assert.is(error.code, 'ERR_OUT_OF_MEMORY');
     assert.match(error.message, message);
     assert.instance(error.cause, RangeError);
@@ -144,7 +134,7 @@ opening('opens with defaults, and with an empty object', async () => {
   assert.is(await other.log.append(new Uint8Array(64 * KIB)), 0);
   assert.is(other.stats().thread.received, 0, 'the direct link sends no requests');
   assert.is(
-    (await failed(other.log.append(new Uint8Array(64 * KIB + 1)))).code,
+    (await errorOf(other.log.append(new Uint8Array(64 * KIB + 1)))).code,
     'ERR_ENTRY_TOO_LARGE',
   );
   await other.close();
@@ -193,7 +183,7 @@ opening(
       if (name !== 'logBytes') wrong.push(Number.POSITIVE_INFINITY);
       wrong.push('2', '', true, 2n, {}, [], Symbol('two'), () => 2);
       for (const value of wrong) {
-        const error = await failed(open({ [name]: value } as OpenOptions));
+        const error = await errorOf(open({ [name]: value } as OpenOptions));
         assert.is(error.code, 'ERR_INVALID_ARGUMENT', `${name}=${String(value)}`);
         assert.match(error.message, name);
         assert.match(error.message, `${name}=`);
@@ -224,38 +214,38 @@ opening('rejects options that conflict with each other', async () => {
     [{ logBytes: 64 * KIB, entryBytesMax: 64 * KIB }, /logBytes=65536, entryBytesMax=65536/],
   ];
   for (const [options, message] of together) {
-    const error = await failed(open(options));
+    const error = await errorOf(open(options));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, message);
   }
 });
 
 opening('suggests a logBytes that is large enough for the largest entries', async () => {
-  const { message } = await failed(open({ logBytes: 128 * KIB }));
+  const { message } = await errorOf(open({ logBytes: 128 * KIB }));
   const enough = Number(/need (\d+) bytes/.exec(message)?.[1]);
   assert.ok(enough > 128 * KIB, message);
   await openLog({ logBytes: enough });
-  assert.match((await failed(open({ logBytes: enough - KIB }))).message, `need ${enough} bytes`);
+  assert.match((await errorOf(open({ logBytes: enough - KIB }))).message, `need ${enough} bytes`);
 });
 
 opening('rejects options, link, sequencer and signal of the wrong type', async () => {
   for (const options of [null, 5, 'mailbox', true]) {
-    const error = await failed(open(options as unknown as OpenOptions));
+    const error = await errorOf(open(options as unknown as OpenOptions));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, 'options=');
   }
   for (const link of ['Mailbox', '', 1, {}]) {
-    const error = await failed(open({ link } as unknown as OpenOptions));
+    const error = await errorOf(open({ link } as unknown as OpenOptions));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, /link.*'mailbox'.*link=/);
   }
   for (const sequencer of [0, 'no', null]) {
-    const error = await failed(open({ sequencer } as unknown as OpenOptions));
+    const error = await errorOf(open({ sequencer } as unknown as OpenOptions));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, 'sequencer=');
   }
   for (const signal of [1, {}, 'abort', new AbortController()]) {
-    const error = await failed(open({ signal } as unknown as OpenOptions));
+    const error = await errorOf(open({ signal } as unknown as OpenOptions));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, 'signal=');
   }
@@ -271,19 +261,19 @@ opening('rejects an unknown option and suggests the closest name', async () => {
     ['backPointers', 'backpointers'],
   ];
   for (const [wrong, right] of words) {
-    const error = await failed(open({ [wrong]: 2 } as OpenOptions));
+    const error = await errorOf(open({ [wrong]: 2 } as OpenOptions));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, `"${wrong}"`);
     assert.match(error.message, `did you mean ${right}?`);
   }
-  const far = await failed(open({ colour: 'red' } as unknown as OpenOptions));
+  const far = await errorOf(open({ colour: 'red' } as unknown as OpenOptions));
   assert.is(far.code, 'ERR_INVALID_ARGUMENT');
   assert.not.match(far.message, 'did you mean');
 });
 
 opening('rejects an invalid compaction option', async () => {
   for (const compaction of [1, null, 'yes', { trigger: 0 }, { trigger: 1 }, { at: 0.5 }]) {
-    const error = await failed(open({ compaction } as OpenOptions));
+    const error = await errorOf(open({ compaction } as OpenOptions));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, /compaction|at/);
   }
@@ -291,12 +281,12 @@ opening('rejects an invalid compaction option', async () => {
 
 opening('rejects with ERR_ABORTED if aborted before or during startup', async () => {
   const reason = new Error('cancelled by the caller');
-  const before = await failed(open({ ...SMALL, signal: AbortSignal.abort(reason) }));
+  const before = await errorOf(open({ ...SMALL, signal: AbortSignal.abort(reason) }));
   assert.is(before.code, 'ERR_ABORTED');
   assert.is(before.cause, reason);
   const workers = resources();
   const controller = new AbortController();
-  const opening = failed(open({ ...SMALL, signal: controller.signal }));
+  const opening = errorOf(open({ ...SMALL, signal: controller.signal }));
   controller.abort(reason);
   const during = await opening;
   assert.is(during.code, 'ERR_ABORTED');
@@ -316,7 +306,7 @@ opening('can be closed twice, concurrently, and with await using', async () => {
   await tango.close();
   const other = await openLight(Tango, SMALL);
   await other[Symbol.asyncDispose]();
-  assert.is((await failed(other.log.append(bytes('x')))).code, 'ERR_CLOSED');
+  assert.is((await errorOf(other.log.append(bytes('x')))).code, 'ERR_CLOSED');
   {
     await using third = await openLight(Tango, SMALL);
     assert.is(third.log.appendSync(bytes('x')), 0);
@@ -355,7 +345,7 @@ opening('rejects every operation after close with ERR_CLOSED', async () => {
     () => entries.next(),
   ];
   for (const call of calls) {
-    const error = await failed(new Promise((resolve) => resolve(call())));
+    const error = await errorOf(call);
     assert.is(error.code, 'ERR_CLOSED', String(call));
   }
 });
@@ -466,7 +456,7 @@ inLongRun(opening)('lets the process exit with an idle attached thread and a cur
 onlyIf(process.platform !== 'win32', inLongRun(opening))(
   'works on platforms where sockets are files, and removes the files',
   async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'tangolog-sockets-'));
+    const folder = temporaryDirectory();
     const script = `
     import { readdirSync } from 'node:fs';
     Object.defineProperty(process, 'platform', { value: 'darwin' });
@@ -477,11 +467,7 @@ onlyIf(process.platform !== 'win32', inLongRun(opening))(
     await tango.log.append(new Uint8Array(5));
     await tango.close();
     console.log(files, readdirSync(process.env.TMPDIR).length);`;
-    try {
-      assert.is(await runScript(script), '2 0\n');
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    assert.is(await runScript(script), '2 0\n');
   },
 );
 

@@ -183,16 +183,16 @@ export class Views {
 
   /** Brings all views up to date with every call that has completed. Resolves to their position. */
   readonly sync = (): Promise<Position> => {
-    const { gateway } = this.client;
-    if (gateway === undefined || gateway.sharedStore) return this.link.timeSliced(this.follow());
-    return this.run(gateway.sync()).then(this.follow);
+    const { upstream } = this.client;
+    if (upstream === undefined || upstream.sharedStore) return this.link.timeSliced(this.follow());
+    return this.run(upstream.sync()).then(this.follow);
   };
 
   /** Plays the log to its tail without blocking. Unlike sync(), it does not ask etcd for new entries. */
   readonly follow = async (): Promise<Position> => {
     this.openState.check();
-    const { gateway, sharedStore } = this.client;
-    if (gateway && sharedStore?.trySync() === false) await this.run(gateway.sync());
+    const { upstream, sharedStore } = this.client;
+    if (upstream && sharedStore?.trySync() === false) await this.run(upstream.sync());
     const tail = this.client.tail();
     if (!this.playback.tryPlayTo(tail)) await this.run(this.playback.catchUp());
     return this.playback.position;

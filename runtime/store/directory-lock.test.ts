@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import {
   chmodSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -11,13 +10,14 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { hostname, tmpdir } from 'node:os';
+import { hostname } from 'node:os';
 import { extname, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import { amount, onlyIf, SEED } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { lockedError, thisThread } from './directory-holder.ts';
 import { type DirectoryLock, holderOf, lockDirectory } from './directory-lock.ts';
@@ -35,12 +35,11 @@ let directory = '';
 const children = new Set<ChildProcess>();
 
 directoryLock.before.each(() => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-lock-'));
+  directory = temporaryDirectory();
 });
 
 directoryLock.after.each(async () => {
   for (const child of children) await kill(child);
-  rmSync(directory, { recursive: true });
 });
 
 /** Starts a process that locks the directory as soon as it is free. */

@@ -1,20 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, renameSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { onlyIf } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { holderOf, lockDirectory } from './directory-lock.ts';
 
@@ -42,12 +33,11 @@ let directory = '';
 let holder: ChildProcess | undefined;
 
 folderLock.before.each(() => {
-  directory = mkdtempSync(join(tmpdir(), 'tangolog-lock-'));
+  directory = temporaryDirectory();
 });
 
 folderLock.after.each(async () => {
   await kill();
-  rmSync(directory, { recursive: true });
 });
 
 async function startEarlier(): Promise<ChildProcess> {

@@ -1,9 +1,9 @@
-import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { onlyIf } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { AttributeRoster } from './attribute-roster.ts';
 import { NO_JOINING, PROCESS_MAX, type ProcessRoster } from './process-roster.ts';
 import { RangeRoster } from './range-roster.ts';
@@ -17,12 +17,11 @@ const descriptors: number[] = [];
 let folder = '';
 
 rosters.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-roster-'));
+  folder = temporaryDirectory();
 });
 
 rosters.after.each(() => {
   for (const descriptor of descriptors.splice(0)) closeSync(descriptor);
-  rmSync(folder, { recursive: true });
 });
 
 function openFile(): number {
@@ -41,11 +40,10 @@ function hasAttributes(descriptor: number): boolean {
 
 /** Checks a feature on a file in the folder for temporary files. */
 function supports(hasFeature: (descriptor: number) => boolean): boolean {
-  const probe = mkdtempSync(join(tmpdir(), 'tangolog-roster-'));
+  const probe = temporaryDirectory();
   const descriptor = openSync(join(probe, 'log'), 'a+');
   const isSupported = hasFeature(descriptor);
   closeSync(descriptor);
-  rmSync(probe, { recursive: true });
   return isSupported;
 }
 

@@ -115,7 +115,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a spare is not claimed',
-    file: 'runtime/recovery/spares',
+    file: 'runtime/recovery/reconfigure',
     edits: [
       ['if (!unit.claim(claimant, incarnation))\n            continue;', ''],
       ['if (claimant !== 0 && client.membership.lives(claimant))\n            continue;', ''],
@@ -227,7 +227,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     ],
     with: [
       EXTRA_PAUSES,
-      { file: 'runtime/recovery/spares', edits: [['if (claimant !== 0 &&', 'if (false &&']] },
+      { file: 'runtime/recovery/reconfigure', edits: [['if (claimant !== 0 &&', 'if (false &&']] },
     ],
     seenBy: explored(
       '2G 1A, different units',

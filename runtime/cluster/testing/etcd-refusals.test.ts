@@ -1,15 +1,16 @@
 /** Tests errors at open and later errors from etcd. Each has a code and a reason, and writes nothing. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { extname, join as joinPath } from 'node:path';
+import { extname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
+import { errorOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { Status } from '../etcd/etcd-failure.ts';
@@ -38,26 +39,16 @@ function test(name: string, body: () => Promise<void>, isPossible = true): void 
 }
 
 rejections.before(async () => {
-  folder = mkdtempSync(joinPath(tmpdir(), 'tangolog-refusals-'));
+  folder = temporaryDirectory();
   if (ETCD_VERSION === undefined) return;
   cluster = await EtcdCluster.start();
   admin = new EtcdAdmin({ endpoints: cluster.endpoints });
 });
 
 rejections.after(async () => {
-  rmSync(folder, { recursive: true });
   admin?.close();
   await cluster?.stop();
 });
-
-async function rejectionOf(promise: Promise<unknown>): Promise<TangoError> {
-  try {
-    await promise;
-  } catch (error) {
-    return error as TangoError;
-  }
-  throw new Error('expected a rejection');
-}
 
 const RIGHT: EtcdOptions = { endpoints: ['localhost:2379'], prefix: 'a' };
 const WRONG: Readonly<Record<string, object>> = {
@@ -106,9 +97,7 @@ function join(etcd: EtcdOptions, given: Partial<typeof SHAPE> = SHAPE): Promise<
 }
 
 rejections('reports that no server is reachable', async () => {
-  const error = await rejectionOf(
-    join({ endpoints: ['127.0.0.1:1'], prefix: 'a', timeoutMs: 200 }),
-  );
+  const error = await errorOf(join({ endpoints: ['127.0.0.1:1'], prefix: 'a', timeoutMs: 200 }));
   assert.is(error.code, 'ERR_CLUSTER');
   assert.match(error.message, /cannot be reached.*ECONNREFUSED.*127\.0\.0\.1:1/);
 });
@@ -116,7 +105,7 @@ rejections('reports that no server is reachable', async () => {
 rejections('reports that an endpoint is not etcd', async () => {
   const server = http.createServer((_, answer) => answer.end('hello'));
   const endpoint = await listening(server);
-  const error = await rejectionOf(join({ endpoints: [endpoint], prefix: 'a', timeoutMs: 1000 }));
+  const error = await errorOf(join({ endpoints: [endpoint], prefix: 'a', timeoutMs: 1000 }));
   assert.ok(['ERR_CLUSTER', 'ERR_TIMEOUT'].includes(error.code));
   assert.match(error.message, endpoint);
   assert.instance(error.cause, Error);
@@ -134,7 +123,7 @@ rejections('rejects an etcd that is too old', async () => {
     const member = await FakeMember.start((path) =>
       path === STATUS.path ? replyTo(STATUS, { version }) : { status: Status.UNIMPLEMENTED },
     );
-    const error = await rejectionOf(join({ endpoints: [member.url], prefix: 'a' }));
+    const error = await errorOf(join({ endpoints: [member.url], prefix: 'a' }));
     assert.is(error.code, code);
     if (code === 'ERR_UNSUPPORTED') {
       assert.match(error.message, `3.4 or newer: version=${version}`);
@@ -160,7 +149,7 @@ test('rejects a prefix that holds other data, and writes nothing', async () => {
   for (const [key, value] of Object.entries(contents)) {
     await admin.put(key, value);
     const [prefix] = key.split('/');
-    const error = await rejectionOf(join({ endpoints: cluster.endpoints, prefix }));
+    const error = await errorOf(join({ endpoints: cluster.endpoints, prefix }));
     assert.is(error.code, prefix === 'later' ? 'ERR_UNSUPPORTED' : 'ERR_INVALID_ARGUMENT');
     assert.match(error.message, `prefix=${prefix}`);
     assert.equal(await admin.keys(`${prefix}/`), [key]);
@@ -171,7 +160,7 @@ test("rejects mismatched sizes, and uses the log's sizes if none are given", asy
   const etcd = { endpoints: cluster.endpoints, prefix: 'shape' };
   const { shape } = await join(etcd, { backpointers: 8 });
   assert.equal(shape, { ...SHAPE, backpointers: 8 });
-  const error = await rejectionOf(join(etcd, SHAPE));
+  const error = await errorOf(join(etcd, SHAPE));
   assert.is(error.code, 'ERR_INVALID_ARGUMENT');
   assert.match(
     error.message,
@@ -188,7 +177,7 @@ test('a deleted log closes with an error', async () => {
   await admin.deleteAll('gone/');
   await until('it has closed', () => seen.end !== undefined);
   assert.is((seen.end as TangoError).code, 'ERR_CLUSTER');
-  assert.is((await rejectionOf(log.sync())).code, 'ERR_CLOSED');
+  assert.is((await errorOf(log.sync())).code, 'ERR_CLOSED');
   assert.equal(seen.violations, []);
 });
 
@@ -228,11 +217,11 @@ test('appends fail at the etcd quota and resume once space is freed', async () =
   });
   await appendText(log, 'before');
   // Another client fills etcd here. The log's own history could do the same.
-  const filled = await rejectionOf(fill(operator));
+  const filled = await errorOf(fill(operator));
   assert.match(filled.message, /database space exceeded/);
   const why = /compact it, defragment it, then disarm the alarm/;
   for (const call of [() => appendText(log, 'refused'), () => log.trim(6)]) {
-    const { code, message } = await rejectionOf(call());
+    const { code, message } = await errorOf(call());
     assert.is(code, 'ERR_DISK_FULL');
     assert.match(message, why);
   }
@@ -327,7 +316,7 @@ inLongRun(test)(
       [{ prefix: 'theirs' }, /permission denied/],
     ];
     for (const [options, why] of wrong) {
-      const error = await rejectionOf(join({ ...right, ...options }));
+      const error = await errorOf(join({ ...right, ...options }));
       assert.is(error.code, 'ERR_CLUSTER', error.message);
       assert.match(error.message, why);
     }

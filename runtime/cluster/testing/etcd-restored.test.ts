@@ -5,6 +5,7 @@
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { copyLog } from '../etcd/etcd-log.ts';
 import { appendText, type Opened, opened } from './cluster-contract.ts';
@@ -39,13 +40,6 @@ async function endOf({ log, seen }: Opened): Promise<string> {
   const { code, message } = seen.end as TangoError;
   assert.match(message, /restored.*Open the log again/);
   return code;
-}
-
-function codeOf(call: Promise<unknown>): Promise<string> {
-  return call.then(
-    () => 'none',
-    (error) => error.code,
-  );
 }
 
 function test(name: string, body: () => Promise<void>): void {

@@ -1,6 +1,6 @@
 /**
  * The fast path appends an entry within the caller's own call, through the lane (shared-memory/lane.ts).
- * In a shared store, it appends through the thread's gateway, which writes the file first. It never opens for
+ * In a shared store, it appends through SharedFileClient, which writes the file first. It never opens for
  * a client without LogClient.usesFastPath, as with etcd.
  *
  *   tryOpen() ──▶ encode ──▶ append through the lane

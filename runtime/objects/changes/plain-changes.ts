@@ -251,7 +251,7 @@ export class PlainChanges {
     generation: number,
   ): CallSteps<Outcome> {
     const { client, outbox, playback, session } = this.#context;
-    if (client.gateway !== undefined) yield* runProcedure(client, client.gateway.sync());
+    if (client.upstream !== undefined) yield* runProcedure(client, client.upstream.sync());
     yield* caughtUp(client, playback);
     if (!player.hasEffect(update) && !session.isOver(generation)) {
       return asksResult ? { committed: true, results: [player.make(update)] } : undefined;

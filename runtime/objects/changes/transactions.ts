@@ -272,9 +272,9 @@ export class Transactions {
   /** Brings the views up to date. A stale transaction skips that unless a trim forces it. */
   *#catchUp(checked: CheckedTransact, wasTrimmed: boolean): CallSteps<void> {
     const { client, playback } = this.#context;
-    const { gateway, sharedStore } = client;
-    if (gateway && !checked.stale && sharedStore?.trySync() === false)
-      yield* runProcedure(client, gateway.sync());
+    const { upstream, sharedStore } = client;
+    if (upstream && !checked.stale && sharedStore?.trySync() === false)
+      yield* runProcedure(client, upstream.sync());
     if (client.isTail(playback.position)) return;
     if (!checked.stale || wasTrimmed) yield* caughtUp(client, playback);
     // Even a stale transaction cannot use views that are behind the trim mark.
@@ -290,12 +290,12 @@ export class Transactions {
    */
   *#isOutdated<T>(attempt: Attempt<T>, { stale }: CheckedTransact): CallSteps<boolean> {
     const { client, playback } = this.#context;
-    const { gateway } = client;
-    if (gateway === undefined || stale) return false;
+    const { upstream } = client;
+    if (upstream === undefined || stale) return false;
     if (attempt.status === 'trimmed' || attempt.record !== undefined) return false;
     // Read BEFORE waiting: reads in this thread may advance the views in the meantime.
     const snapshot = playback.position;
-    yield* runProcedure(client, gateway.sync());
+    yield* runProcedure(client, upstream.sync());
     if (client.isTail(snapshot)) return false;
     yield* caughtUp(client, playback);
     return true;

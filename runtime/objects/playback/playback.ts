@@ -158,7 +158,7 @@ export class Playback {
    */
   *playTo(end: Position): Procedure<void> {
     while (this.isOccupied || this.isFrozen) yield* pause(PASS_POLL_MS);
-    const { gateway, memory } = this.#client;
+    const { upstream, memory } = this.#client;
     let caughtUpAt = -1;
     this.isOccupied = true;
     try {
@@ -172,7 +172,7 @@ export class Playback {
           // and a process that was disconnected learns of a trim before it receives the checkpoint above it.
           const trimmed = memory.sequencer.trimMark();
           if (trimmed === caughtUpAt) throw error;
-          if (gateway !== undefined) yield* gateway.sync();
+          if (upstream !== undefined) yield* upstream.sync();
           caughtUpAt = trimmed;
         }
       }

@@ -342,7 +342,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a view that encounters a trim fails unless it can jump to a checkpoint',
     file: PLAYBACK,
-    edits: [['trimmed === caughtUpAt', 'gateway === undefined || trimmed === caughtUpAt']],
+    edits: [['trimmed === caughtUpAt', 'upstream === undefined || trimmed === caughtUpAt']],
     seenBy: [CHECKPOINTS, 'from the record ahead'],
   },
   {

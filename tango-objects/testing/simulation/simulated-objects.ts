@@ -16,7 +16,6 @@ import { repair } from '../../../runtime/recovery/repair.ts';
 import { restore } from '../../../runtime/recovery/restore.ts';
 import type { MidStepStalls, Slowness } from '../../../runtime/simulation/hosted-actor.ts';
 import type { Outcome } from '../../../runtime/simulation/operation.ts';
-import { HOUSEKEEPER } from '../../../runtime/simulation/routes.ts';
 import { Chaos, type ChaosPlan, drawChaos } from '../../../runtime/simulation/simulated-chaos.ts';
 import { Invariants } from '../../../runtime/simulation/simulated-invariants.ts';
 import {
@@ -25,6 +24,7 @@ import {
   type SimulatedLogOptions,
 } from '../../../runtime/simulation/simulated-log.ts';
 import { Observer } from '../../../runtime/simulation/simulated-observer.ts';
+import { HOUSEKEEPER } from '../../../runtime/simulation/simulated-thread.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
 import { AgreementChecker } from './agreement-checker.ts';
