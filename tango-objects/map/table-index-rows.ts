@@ -86,14 +86,14 @@ export function hashOf(indexValue: ObjectKey): number {
 class RowCollector<K, V> {
   readonly #table: IndexedTable<V>;
   readonly #definition: IndexDefinition<K, V>;
-  readonly #entries: number[] = [];
-  readonly #hashes: number[] = [];
+  readonly #entries = new NumberList();
+  readonly #hashes = new NumberList();
   /** The normalized index value of each row, or undefined if the row cannot be sorted. */
   readonly #values: unknown[] = [];
   /** Each row is in one of these three lists. */
-  readonly #sortable: number[] = [];
-  readonly #unsortable: number[] = [];
-  readonly #failed: number[] = [];
+  readonly #sortable = new NumberList();
+  readonly #unsortable = new NumberList();
+  readonly #failed = new NumberList();
 
   constructor(table: IndexedTable<V>, definition: IndexDefinition<K, V>) {
     this.#table = table;
@@ -122,17 +122,17 @@ class RowCollector<K, V> {
   }
 
   *finish(hasDeadlines: boolean): Steps<TableIndexRows> {
-    const entries = new Uint32Array(this.#entries);
-    const hashes = new Uint32Array(this.#hashes);
+    const entries = this.#entries.view().slice();
+    const hashes = this.#hashes.view().slice();
     yield;
     const chains = yield* chainByHash(hashes);
     const values = this.#values;
-    const sortable = yield* sortRows(new Uint32Array(this.#sortable), values);
+    const sortable = yield* sortRows(this.#sortable.view(), values);
     const sorted = new Uint32Array(entries.length);
     const ranks = new Uint32Array(entries.length);
     let count = 0;
     const ends: number[] = [];
-    for (const rows of [sortable, this.#unsortable, this.#failed]) {
+    for (const rows of [sortable, this.#unsortable.view(), this.#failed.view()]) {
       for (let i = 0; i < rows.length; i++) {
         const row = rows[i];
         const isRepeated =
@@ -154,11 +154,33 @@ class RowCollector<K, V> {
     return { entries, hashes, ...chains, ...order, ...deadlines };
   }
 
-  #addRow(list: number[], entry: number, indexValue: ObjectKey, value: unknown): void {
+  #addRow(list: NumberList, entry: number, indexValue: ObjectKey, value: unknown): void {
     list.push(this.#values.length);
     this.#entries.push(entry);
     this.#hashes.push(hashOf(indexValue));
     this.#values.push(value);
+  }
+}
+
+/**
+ * A growing list of 32-bit numbers outside the JavaScript heap. With arrays, the longest step would exceed
+ * the time slices that range() promises.
+ */
+class NumberList {
+  #numbers = new Uint32Array(16);
+  #length = 0;
+
+  push(number: number): void {
+    if (this.#length === this.#numbers.length) {
+      const larger = new Uint32Array(2 * this.#length);
+      larger.set(this.#numbers);
+      this.#numbers = larger;
+    }
+    this.#numbers[this.#length++] = number;
+  }
+
+  view(): Uint32Array {
+    return this.#numbers.subarray(0, this.#length);
   }
 }
 
