@@ -360,7 +360,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a transaction that lost a value to a trim retries on the same snapshot',
     file: TRANSACTIONS,
-    edits: [['(!checked.stale || wasTrimmed)', '!checked.stale', 'everywhere']],
+    edits: [['!checked.stale || wasTrimmed', '!checked.stale']],
     seenBy: [REFERENCES, 'begins again, transact'],
   },
   {
