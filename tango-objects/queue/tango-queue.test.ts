@@ -16,6 +16,7 @@ import {
   READY,
 } from '../testing/objects/queue-worker.ts';
 import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { feedOf } from '../testing/support/readers.ts';
 import { attachScripted, updateOf } from '../testing/support/scripted-tango.ts';
 import { TangoQueue } from './tango-queue.ts';
 
@@ -42,16 +43,6 @@ queues.after(() => logs.close());
 async function twoQueues<T = number>() {
   const name = `q${++names}`;
   return { queue: await tango.queue<T>(name), same: await other.queue<T>(name) };
-}
-
-/** Returns the operations on the queue since `from`, as a change feed reports them. */
-async function operationsSince(from: number, { name }: TangoQueue): Promise<unknown[]> {
-  const reported: unknown[] = [];
-  const to = tango.log.tailSync();
-  for await (const { updates } of tango.changes({ from, to, objects: [name] })) {
-    reported.push(...updates.map(({ operation }) => operation));
-  }
-  return reported;
 }
 
 queues('take() waits, and receives the elements of another client in order', async () => {
@@ -81,7 +72,7 @@ queues('the takes of one thread send no more shifts than there are elements', as
   for (let i = 0; i < count; i += 3) await queue.push(i, i + 1, i + 2);
   const taken = await within(DEADLINE_MS, 'all', Promise.all(takes));
   assert.equal(taken, Array.from(taken.keys()));
-  const reported = await operationsSince(from, queue);
+  const reported = await feedOf(tango, queue.name, from);
   assert.is(reported.filter((one) => 'shift' in (one as object)).length, count);
 });
 
@@ -97,7 +88,7 @@ queues('does not claim an element that another take of the thread has claimed', 
   await within(DEADLINE_MS, 'the sequencer', stalled);
   await queue.push(1, 2, 3, 4);
   assert.equal(await within(DEADLINE_MS, 'the others', Promise.all(takes)), [0, 1, 2, 3, 4]);
-  const reported = await operationsSince(from, queue);
+  const reported = await feedOf(tango, queue.name, from);
   assert.is(reported.filter((one) => 'shift' in (one as object)).length, 5);
 });
 
@@ -278,7 +269,7 @@ queues('reports only effective pushes, shifts and clears in a feed', async () =>
   queue.clearSync();
   assert.is(queue.shiftSync(), undefined);
   queue.clearSync();
-  const reported = await operationsSince(from, queue);
+  const reported = await feedOf(tango, queue.name, from);
   assert.equal(reported, [{ push: [1, 2] }, { shift: true }, { clear: true }]);
   assert.equal(TangoQueue.describe([2]), { clear: true });
 });

@@ -1,8 +1,8 @@
 /** Tests what the shared object contract does not cover for sets. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { feedOf } from '../testing/contract/contract-cases.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
+import { feedOf } from '../testing/support/readers.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });
