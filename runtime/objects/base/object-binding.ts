@@ -77,21 +77,26 @@ export interface ObjectBinding {
   learnDrops(): void;
   /**
    * @internal Appends an update. Resolves to its outcome, or to undefined if `asksResult` is false.
-   * @param term The session generation under which the change is made: the number of lost sessions that
+   * @param generation The session generation under which the change is made: the number of lost sessions that
    *   the application has been notified of. Defaults to the current generation.
    * @param operation The operation before encoding, if the caller has it.
    */
   change(
     update: Update,
     asksResult: boolean,
-    term?: number,
+    generation?: number,
     operation?: unknown,
   ): Promise<RecordOutcome | undefined>;
   /**
    * @internal Appends an update and blocks or, in a transaction, buffers the update. Returns the result of
    *   apply() if `asksResult` is true.
    */
-  changeSync(update: Update, asksResult: boolean, term?: number, operation?: unknown): unknown;
+  changeSync(
+    update: Update,
+    asksResult: boolean,
+    generation?: number,
+    operation?: unknown,
+  ): unknown;
   /** @internal Runs `body` as a transaction, or as part of the running transaction. */
   transact<T>(body: () => T): Promise<T>;
   /** @internal The blocking variant of transact(). */

@@ -304,24 +304,28 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   /**
    * @internal Appends an operation, and resolves to what apply() returns for it at its position in the
-   *   log. In a transaction, it buffers the change like changeSync(), and ignores `term`.
+   *   log. In a transaction, it buffers the change like changeSync(), and ignores `generation`.
    * @param keys The keys that it changes and that its result depends on. If empty, the whole object.
-   * @param term The session generation. ANY_GENERATION makes the change even if the session was lost.
+   * @param generation The session generation. ANY_GENERATION makes the change even if the session was lost.
    */
   protected change<R>(
     operation: Operation,
     keys: readonly unknown[] = [],
-    term?: number,
+    generation?: number,
   ): Promise<R> {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.#binding.isInBody()) return Promise.resolve(this.changeSync<R>(operation, keys));
-    return timeSliced(this.#changeAsync<R>(operation, keys, term));
+    return timeSliced(this.#changeAsync<R>(operation, keys, generation));
   }
 
   /** @internal Like change(), but blocks, or buffers the change in a transaction. Returns the result. */
-  protected changeSync<R>(operation: Operation, keys: readonly unknown[] = [], term?: number): R {
+  protected changeSync<R>(
+    operation: Operation,
+    keys: readonly unknown[] = [],
+    generation?: number,
+  ): R {
     const update = this.#updateOf(operation, keys);
-    return this.#result<R>(this.#binding.changeSync(update, true, term, operation));
+    return this.#result<R>(this.#binding.changeSync(update, true, generation, operation));
   }
 
   /**
@@ -369,9 +373,15 @@ export abstract class ReplicatedObject<Operation = unknown> {
     if (this.#binding.isInBody()) throw inTransactionError(call);
   }
 
-  async #changeAsync<R>(operation: Operation, keys: readonly unknown[], term?: number): Promise<R> {
+  async #changeAsync<R>(
+    operation: Operation,
+    keys: readonly unknown[],
+    generation?: number,
+  ): Promise<R> {
     const update = this.#updateOf(operation, keys);
-    return this.#result<R>(resultOf(await this.#binding.change(update, true, term, operation)));
+    return this.#result<R>(
+      resultOf(await this.#binding.change(update, true, generation, operation)),
+    );
   }
 
   #updateOf(operation: Operation, keys: readonly unknown[]): Update {

@@ -28,7 +28,7 @@ export interface Change {
   readonly completion: ChangeCompletion;
   /** Identifies the change among the changes that share `completion`. */
   readonly index: number;
-  /** The session generation (OwnSession.term) when the change was made. */
+  /** The value of OwnSession.generation when the change was made. */
   readonly generation: number;
 }
 

@@ -54,7 +54,7 @@ export class OwnSession {
    * The session generation: the number of losses that the application has been notified of. A call reads it
    * on entry, and its change is rejected if `losses` is greater by the time of the append.
    */
-  term = 0;
+  generation = 0;
   /** The resources whose `signal` is in use. They are aborted when the session is lost. */
   readonly signalled = new Set<SessionHold>();
 
@@ -131,16 +131,16 @@ export class OwnSession {
   givenBack(hold: SessionHold): void {
     this.signalled.delete(hold);
     if (hold.session === this.#id) this.#held--;
-    else if (this.#unreported > 0 && --this.#unreported === 0) this.term = this.losses;
+    else if (this.#unreported > 0 && --this.#unreported === 0) this.generation = this.losses;
   }
 
   /**
-   * Returns true if a change of session generation `term` predates a loss and must be rejected. Call it
+   * Returns true if a change of this session generation predates a loss and must be rejected. Call it
    * BEFORE appending.
    */
-  isOver(term: number): boolean {
+  isOver(generation: number): boolean {
     this.#checkLiveness();
-    return term < this.losses;
+    return generation < this.losses;
   }
 
   /**
@@ -159,7 +159,7 @@ export class OwnSession {
 
   /** Counts all losses as reported to the application, so that new changes are accepted. */
   hear(): void {
-    this.term = this.losses;
+    this.generation = this.losses;
     this.#unreported = 0;
   }
 
