@@ -1,6 +1,7 @@
 /** Turns the recorded operations of a trial into its metrics, histograms and notes. */
 
 import hdr, { type Histogram } from 'hdr-histogram-js';
+import { grouped } from '../../common/text/numbers.ts';
 import type { Findings } from '../define-workload.ts';
 import { percentilesOf } from '../harness/measure.ts';
 import { operationsOf } from '../report/words.ts';
@@ -29,16 +30,14 @@ export function resultOf(
   }
   const notes = [...(findings.notes ?? [])];
   if (rate !== undefined && perSecond < REACHED_SHARE * rate) {
-    const [target, reached] = [rate, perSecond].map((one) =>
-      Math.round(one).toLocaleString('en-US'),
-    );
+    const [target, reached] = [rate, perSecond].map(grouped);
     notes.push(
       `The target was ${target} ${operationsOf(point.workload)} per second, but only ${reached} ` +
         'completed. Latency is measured from the scheduled start, so it grows as the clients fall behind.',
     );
     if (backlog > 0) {
       notes.push(
-        `${backlog.toLocaleString('en-US')} calls were due but never started. Each counts with the time ` +
+        `${grouped(backlog)} calls were due but never started. Each counts with the time ` +
           'that it had waited at the end, so the latencies are lower bounds.',
       );
     }
