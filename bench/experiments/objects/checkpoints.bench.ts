@@ -1,6 +1,5 @@
 /** The workloads for which checkpoints and the value codec are tuned. The tuned code names its row. */
 import { once } from 'node:events';
-import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
 import { attach, open, type Tango, TangoObject } from '../../../index.ts';
 import type { Experiment } from '../../harness/experiment.ts';
@@ -44,11 +43,14 @@ const ROWS: Record<string, (changes: number) => Promise<number>> = {
       changes,
       String,
     );
-    const delays = monitorEventLoopDelay({ resolution: 1 });
-    delays.enable();
-    await tango.checkpoint();
-    delays.disable();
-    return delays.max;
+    let [pauseMs, tickMs] = [0, performance.now()];
+    const tick = (): void => {
+      [pauseMs, tickMs] = [Math.max(pauseMs, performance.now() - tickMs), performance.now()];
+    };
+    const timer = setInterval(tick, 1);
+    await tango.checkpoint().finally(() => clearInterval(timer));
+    tick();
+    return 1e6 * pauseMs;
   },
   async 'update near the data limit'(changes) {
     await using tango = await open({ logBytes: 2 ** 21 });

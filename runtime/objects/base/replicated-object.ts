@@ -5,8 +5,9 @@
 
 import { types } from 'node:util';
 import { TangoError } from '../../../common/tango-error.ts';
+import { UnknownFormatError } from '../../../common/unknown-format.ts';
 import { trimmedError } from '../records/entry-loader.ts';
-import { timeSliced } from '../records/log.ts';
+import { type Position, timeSliced } from '../records/log.ts';
 import { isSameLocation, type LogReference } from '../records/log-reference.ts';
 import { type ObjectId, RELOCATION_KEYS, type Update } from '../records/record.ts';
 import { updateOf } from '../records/record-writer.ts';
@@ -27,7 +28,12 @@ import {
   versionOfState,
   withVersion,
 } from './object-state.ts';
-import { appendedChangeError, isVersionUpdate, ViewVersion } from './object-version.ts';
+import {
+  appendedChangeError,
+  isVersionUpdate,
+  OldVersionError,
+  ViewVersion,
+} from './object-version.ts';
 import { resultOf } from './playback-listener.ts';
 import type { ApplyContext } from './player.ts';
 import {
@@ -49,7 +55,6 @@ import {
   SpeculativeContext,
   type Undo,
 } from './undo-scopes.ts';
-import * as failures from './view-failures.ts';
 
 /** @internal See ObjectPlayer.mayLackEffect. A symbol cannot collide with the members of a subclass. */
 export const MAY_LACK_EFFECT = Symbol();
@@ -386,7 +391,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
 
   #updateOf(operation: Operation, keys: readonly unknown[]): Update {
     const failure = this.#failure;
-    if (failure !== undefined && failures.rejectsChanges(failure)) throw failure;
+    if (failure !== undefined && rejectsChanges(failure)) throw failure;
     this.check(operation);
     const own = keys.length === 1 ? [encodeKey(keys[0])] : keys.map(encodeKey);
     return updateOf(this.#binding.id, own, operation, this.#framesOf, this.ownsOperations);
@@ -429,7 +434,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       return result;
     } catch (cause) {
       if (isSpeculative) throw cause;
-      this.#failure = failures.applyFailedError(this.name, at.position, cause);
+      this.#failure = applyFailedError(this.name, at.position, cause);
       return undefined;
     } finally {
       this.#isApplying = false;
@@ -454,7 +459,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       try {
         undo();
       } catch (cause) {
-        this.#failure = failures.rollbackFailedError(this.name, cause);
+        this.#failure = rollbackFailedError(this.name, cause);
       }
     };
     return undo.keep === undefined ? guarded : nestable(guarded, undo.keep);
@@ -557,7 +562,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       // Every view that starts after this checkpoint has the same history, including its version updates.
       this.#version.dependsOnOlderState = false;
     } catch (cause) {
-      this.#failure = failures.restoreFailedError(this.name, cause);
+      this.#failure = restoreFailedError(this.name, cause);
     }
   }
 }
@@ -602,7 +607,7 @@ class GuardedRestore {
     try {
       yield* steps;
     } catch (cause) {
-      this.#failure = failures.restoreFailedError(this.#name, cause);
+      this.#failure = restoreFailedError(this.#name, cause);
     }
   }
 
@@ -617,7 +622,7 @@ class GuardedRestore {
     try {
       return this.#failure === undefined ? step() : undefined;
     } catch (cause) {
-      this.#failure = failures.restoreFailedError(this.#name, cause);
+      this.#failure = restoreFailedError(this.#name, cause);
       return undefined;
     }
   }
@@ -646,4 +651,35 @@ function dueUpdates(object: SizeHooks, id: ObjectId, now: number, count: number)
   const due = object[DUE_OPERATIONS]?.(now, count) ?? [];
   // `() => 1` says that each operation is one array around the application's values. See encodeValue().
   return due.map(([key, operation]) => updateOf(id, [encodeKey(key)], operation, () => 1));
+}
+
+/** Returns true if a view with this failure also rejects changes: it is dropped, outdated or replaced. */
+function rejectsChanges({ code }: TangoError): boolean {
+  return code === 'ERR_DROPPED' || code === 'ERR_OLD_VERSION' || code === 'ERR_CLOSED';
+}
+
+function applyFailedError(object: string, position: Position, cause: unknown): TangoError {
+  const details = { object, position, cause };
+  if (cause instanceof UnknownFormatError) {
+    const text = `${cause.message}, object=${object}, position=${position}`;
+    return new UnknownFormatError(text, details);
+  }
+  const text = `apply() of ${object} failed: position=${position}; see the error's cause`;
+  return new TangoError('ERR_CORRUPT', text, details);
+}
+
+function restoreFailedError(object: string, cause: unknown): TangoError {
+  if (cause instanceof OldVersionError) return cause;
+  if (cause instanceof UnknownFormatError) {
+    return new UnknownFormatError(`${cause.message}, object=${object}`, { object, cause });
+  }
+  return new TangoError('ERR_CORRUPT', `restore() of ${object} failed; see the error's cause`, {
+    object,
+    cause,
+  });
+}
+
+function rollbackFailedError(object: string, cause: unknown): TangoError {
+  const text = `the changes of a transaction cannot be rolled back: object=${object}; see the error's cause`;
+  return new TangoError('ERR_CORRUPT', text, { object, cause });
 }

@@ -3,7 +3,7 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../../common/tango-error.ts';
+import { codeOfSync } from '../../../shared-memory/testing/fixtures.ts';
 import { decodeBatch } from '../../testing/decode-batch.ts';
 import { NONE_ABORTED, RecentEntries, retainedBytes } from '../playback/recent-entries.ts';
 import { decodeFlat } from '../values/flat-value.ts';
@@ -26,16 +26,6 @@ import { changeAt, recordsIn } from './record-scan.ts';
 import { encodeBatch, updateOf, updateWith } from './record-writer.ts';
 
 const records = suite('records');
-
-function codeOf(body: () => unknown): string {
-  try {
-    body();
-  } catch (error) {
-    if (error instanceof TangoError) return error.code;
-    throw error;
-  }
-  return 'none';
-}
 
 records('reports the parts of a large record whose total size is wrong', () => {
   const batch = { records: [{ kind: RecordKind.PART, bytes: new Uint8Array(4) }] };
@@ -234,7 +224,7 @@ records('reading one change loads only the bytes between two index points', () =
         }
         const { length } = updates;
         assert.is(changeIn(payload, index, length), undefined);
-        const code = codeOf(() => assert.is(offsets.tryRead(loader, index, length), undefined));
+        const code = codeOfSync(() => assert.is(offsets.tryRead(loader, index, length), undefined));
         assert.ok(['none', 'ERR_CORRUPT'].includes(code));
       }
     }),
@@ -289,16 +279,16 @@ records('a damaged entry is rejected, whatever it contains', () => {
       const bytes = encoded(batch);
       const place = at % bytes.length;
       if (isCut) {
-        const code = codeOf(() => decodeBatch(bytes.slice(0, place), 3));
+        const code = codeOfSync(() => decodeBatch(bytes.slice(0, place), 3));
         assert.is(code, 'ERR_CORRUPT');
         return;
       }
       bytes[place] = byte;
       // The byte may now name a version or a kind of record that is unknown.
       const allowed = ['none', 'ERR_CORRUPT', 'ERR_UNSUPPORTED'];
-      assert.ok(allowed.includes(codeOf(() => decodeBatch(bytes, 3))));
+      assert.ok(allowed.includes(codeOfSync(() => decodeBatch(bytes, 3))));
       for (const index of batch.records.keys()) {
-        const code = codeOf(() => changeIn(bytes, index, 0));
+        const code = codeOfSync(() => changeIn(bytes, index, 0));
         assert.ok(allowed.includes(code));
       }
     }),
