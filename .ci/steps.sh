@@ -73,7 +73,8 @@ install_etcd_and_node24() {
 # Every file in its short size. This pass also has the suites that other packages ship for their stores, which
 # need a newer Node, and the older major versions of those packages.
 test_with_node24() (
-  export PATH=$node24/bin:$PATH SUITES=1
+  # The cache saves a sixth of the time of a test that starts many threads or processes.
+  export PATH=$node24/bin:$PATH SUITES=1 NODE_COMPILE_CACHE=$scratch/compile-cache
   quietly npm ci --prefix adapters/testing/suites && run_tests --all
 )
 
@@ -84,13 +85,13 @@ test_with_wine() (
   { command -v wine || apt_install wine wine64; } &&
     { [ -f "$WINDOWS_NODE" ] || conda_install "${WINDOWS_NODE%/*}" --platform win-64 nodejs=22; } &&
     quietly wine wineboot -i && quietly wine winecfg -v win10 &&
-    run_tests --deadline-s 600 --filter systems/wine
+    run_tests --deadline-s 600 --cpu-s 300 --filter systems/wine
 )
 
 # The packed package, also in the oldest version of Bun that is supported.
 test_package() {
   quietly npm install --prefix /tmp/bun bun@1.5.0 &&
-    TANGOLOG_BUN=/tmp/bun/node_modules/.bin/bun run_tests dist/tools/package
+    TANGOLOG_BUN=/tmp/bun/node_modules/.bin/bun run_tests dist/tools/package/{bun,package}.test.js
 }
 
 # The scripts of the moving guides, against the real stores. Nothing is measured here, and SQLite compiles much

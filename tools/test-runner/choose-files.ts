@@ -25,6 +25,18 @@ const SLOW = [
 ];
 
 /**
+ * The slowest files. With `SAMPLE=3`, each runs every third test, and the seed chooses where it starts. So
+ * no test in these files may depend on an earlier test.
+ */
+const SAMPLED = [
+  /\/(?:tangolog|released|log-workloads|workloads\/objects)\.test\./,
+  /\/store-tools\/(?:formats|import-store|limits|released-store|round-trip|store-commands)\.test\./,
+  /\/testing\/cluster\/(?:cluster|formats|limits|move-faults)\.test\./,
+  /\/disk\/(?:closing|durable-results|full-disk|refused-open|window)\.test\./,
+  /\/(?:history-bytes|jobs-faults|jobs-shutdown|low-threshold\/model|shared-tables)\.test\./,
+];
+
+/**
  * The scheduling order. The longest files start first, so that no core is idle while the last file runs:
  * tests that take minutes in the long run, then tests that start processes, then integration tests, then
  * the rest.
@@ -55,6 +67,11 @@ export function findTestFiles(path: string): string[] {
 
 export function isSlow(file: string): boolean {
   return SLOW.some((kind) => kind.test(file));
+}
+
+/** Returns N if only every Nth test of the file runs. */
+export function sampleStepOf(file: string): number {
+  return SAMPLED.some((kind) => kind.test(file)) ? Number(process.env.SAMPLE ?? 1) : 1;
 }
 
 /** Groups up to `size` files per process. Adjacent files are grouped because they load the same modules. */

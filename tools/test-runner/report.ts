@@ -13,7 +13,7 @@ const SHORT_S = 20;
 const RERUN_HINT = /\b(?:again with|repeat with|repeat): +(.+)/g;
 /** The environment variables that the runner or the scripts in .ci/ set, and that change what a file does. */
 const SETTINGS =
-  /^(?:FIRST_SEED|SEED|LONG|SHARE|SUITES|PEERS|WINE\w+|WINDOWS_NODE|TANGOLOG_(?:BUN|REDIS))$/;
+  /^(?:FIRST_SEED|SEED|LONG|SAMPLE|SHARE|SUITES|PEERS|WINE\w+|WINDOWS_NODE|TANGOLOG_(?:BUN|REDIS))$/;
 const LOCATION = /((?:file:\/\/)?\/[^\s()]+\.js):(\d+):(\d+)/g;
 
 export function printFile({ file, passed, failed, seconds, cpuS, problems }: TestFileReport): void {
@@ -36,7 +36,7 @@ export function printSummary(reports: readonly TestFileReport[]): boolean {
   for (const report of failures) printProblems(report);
   const skipped = sum(reports, (report) => report.skipped);
   if (skipped > 0)
-    console.log(`${skipped} skipped: they belong to the long run, or cannot run here`);
+    console.log(`${skipped} skipped: they belong to a longer run, or cannot run here`);
   const passed = sum(reports, (report) => report.passed);
   const failed = sum(reports, (report) => report.failed);
   console.log(`${passed} passed, ${failed} failed`);

@@ -20,6 +20,7 @@ import { setFlagsFromString } from 'node:v8';
 import type { Callback, Test } from 'uvu';
 import { IS_LONG, SEED } from '../../shared-memory/testing/amounts.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
+import { sampleStepOf } from './choose-files.ts';
 import { emitEvent, LIST_RESOURCES_SIGNAL, NEXT_FILE } from './test-events.ts';
 
 type Uvu = typeof import('uvu');
@@ -160,9 +161,15 @@ function newSuite(title: string): SuiteState {
 }
 
 function observe<T>(real: Test<T>, state: SuiteState): Test<T> {
+  const skip = (): void => {
+    emitEvent({ type: 'Skipped' });
+    real.skip();
+  };
+  let tests = 0;
   const define =
     (register: (name: string, handler: Callback<T>) => void) =>
     (name: string, handler: Callback<T>): void => {
+      if ((SEED + tests++) % sampleStepOf(process.argv[1]) !== 0) return skip();
       suites.add(state);
       state.waiting++;
       state.hasRun = false;
@@ -175,10 +182,7 @@ function observe<T>(real: Test<T>, state: SuiteState): Test<T> {
     });
   return Object.assign(define(real), {
     only: define(real.only),
-    skip(): void {
-      emitEvent({ type: 'Skipped' });
-      real.skip();
-    },
+    skip,
     before: hook('before'),
     after: hook('after'),
     run(): void {

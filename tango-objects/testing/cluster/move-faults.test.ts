@@ -119,11 +119,13 @@ for (const [step, at] of Object.entries(STEPS)) {
       const fixture = await Fixture.begin({ at, arrives });
       const broken = fixture.link.broken();
       const options = { ...SMALL, directory: fixture.directory };
+      // With a short timeout, the process could give up on a busy machine before it reaches the step.
+      const patient = { ...fixture.overLink, timeoutMs: WAIT_MS };
       const program = `
         import { open } from ${JSON.stringify(new URL('../../tango.js', import.meta.url))};
         const own = await open(${JSON.stringify(options)});
         await (await own.map('m')).set('x', 1);
-        await own.migrate({ etcd: ${JSON.stringify(fixture.overLink)} });
+        await own.migrate({ etcd: ${JSON.stringify(patient)} });
       `;
       const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
         stdio: 'ignore',
