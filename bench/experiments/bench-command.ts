@@ -8,7 +8,6 @@ import { existsSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { extname } from 'node:path';
 import { Tinypool } from 'tinypool';
-import { nearestWord } from '../../common/arguments.ts';
 import { interruptible } from '../../common/interrupts.ts';
 import { describeMachine, readMachine } from '../../common/text/machine.ts';
 import { Progress } from '../../common/text/progress.ts';
@@ -18,7 +17,7 @@ import { listParameters, resultTable } from '../harness/result-table.ts';
 import { commitOfSource } from '../harness/source-commit.ts';
 import { ScratchFolders } from '../sweep/scratch-folders.ts';
 import type { ExperimentTask } from './experiment-worker.ts';
-import { experiments, findExperiment } from './experiments.ts';
+import { experiments } from './experiments.ts';
 
 const WORKER = new URL(`./experiment-worker${extname(import.meta.url)}`, import.meta.url);
 /** The exit code that shells use for SIGINT. */
@@ -42,8 +41,8 @@ export interface BenchOptions {
 
 /**
  * Runs the named experiments, or all of them. Resolves to the exit code: 0 on success, 1 if an experiment
- * failed (the others still run), 130 after an interrupt, and 2 if a name is unknown or the `json` file is
- * not writable (nothing runs).
+ * failed (the others still run), 130 after an interrupt, and 2 if the options conflict or the `json` file is
+ * not writable (nothing runs). The caller checks the names.
  */
 export async function benchCommand(
   names: string[],
@@ -51,11 +50,6 @@ export async function benchCommand(
   print: (text: string) => void = console.log,
   printError: (text: string) => void = console.error,
 ): Promise<number> {
-  const unknown = names.find((name) => findExperiment(name) === undefined);
-  if (unknown !== undefined) {
-    printError(unknownName(unknown));
-    return 2;
-  }
   if (options.quick && options.full) {
     printError('--quick and --full cannot be combined');
     return 2;
@@ -179,12 +173,4 @@ function describeRun(run: ExperimentRun): string {
   ];
   if (run.notes.length > 0) lines.push('', ...run.notes);
   return lines.join('\n');
-}
-
-function unknownName(name: string): string {
-  const known = experiments.map((experiment) => experiment.name);
-  const nearest = nearestWord(name, known);
-  const hint = nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
-  const list = known.join(', ');
-  return `unknown experiment: name=${JSON.stringify(name)}${hint}\nknown: ${list}`;
 }

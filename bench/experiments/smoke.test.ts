@@ -70,12 +70,6 @@ smoke('lists the experiments without running any', async () => {
   for (const { name } of experiments) assert.ok(text.includes(name), name);
 });
 
-smoke('rejects an unknown name and suggests the closest one', async () => {
-  const { code, text } = await command(['playback', 'random-raed'], { quick: true });
-  assert.is(code, 2);
-  assert.match(text, /name="random-raed" \(did you mean random-read\?\)/);
-});
-
 smoke('rejects an unwritable file before anything runs', async () => {
   const json = join(tmpdir(), 'no-such-folder', 'results.json');
   const { code, text } = await command(['playback'], { quick: true, json });

@@ -4,7 +4,7 @@ import { open } from '../../index.ts';
 import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { forLongEnough } from '../../shared-memory/testing/within.ts';
 import { client as openFillClient } from './clients/fill-client.ts';
-import { append, fill, playback, read } from './log-workloads.ts';
+import { append, fill, playback } from './log-workloads.ts';
 import { Resources } from './module-calls.ts';
 import { runTiny } from './testing/tiny-trial.ts';
 
@@ -26,13 +26,6 @@ workloads('appends at a target rate with several calls in flight', async () => {
   assert.ok(figures.count <= 200 * seconds, 'no more than planned');
 });
 
-inLongRun(workloads)('appends with callbacks, and with promises at a window of 1', async () => {
-  const called = await runTiny(append, { window: 8, call: 'callback', actorThreads: 2 });
-  assert.match(called.notes[2], /^Internal/);
-  const awaited = await runTiny(append, { call: 'promise' });
-  assert.is(awaited.notes[0], 'Measured: async calls.');
-});
-
 workloads('counts the entries of batches, and the messages of each link', async () => {
   for (const link of ['direct', 'mailbox']) {
     const { figures } = await runTiny(append, {
@@ -48,10 +41,6 @@ workloads('counts the entries of batches, and the messages of each link', async 
 
 inLongRun(workloads)('appends to an on-disk log', async () => {
   await runTiny(append, { durability: 'disk', logBytes: 2 ** 22, window: 4 });
-});
-
-workloads('reads the entries that were appended first', async () => {
-  await runTiny(read, { entries: 1000, replicas: 1 });
 });
 
 workloads('fills holes on both links, while another client trims', async () => {

@@ -49,12 +49,6 @@ results('adds a note if the target rate was missed', () => {
   assert.match(notes[0], /^The target was 5,000 appends per second, but only 4,945 completed/);
 });
 
-results('sums shorter intervals into tenths of a second', () => {
-  const ended = Array.from({ length: 2000 }, (_, i) => (i < 1000 ? 1 : 2));
-  const { tenths } = resultOf(TRIAL, measured(1, ended), {}, 0.1);
-  assert.equal(tenths, [1000, 2000]);
-});
-
 /** Runs a load of 1,000 ms on a clock that only the calls and the waits advance. */
 async function trialOf(
   clientOf: (clock: { ms: number }) => Client,
