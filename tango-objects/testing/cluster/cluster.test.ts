@@ -2,17 +2,17 @@
  * Tests the public behaviour of processes that share a log in etcd. Separate owners in one process stand in
  * for them.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
 import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
-import { codeOf } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 const SESSION_MS = 2000;
@@ -21,36 +21,27 @@ const test = etcdSuite('a log in etcd');
 
 let etcd: EtcdCluster;
 let prefixes = 0;
-const opened: Tango[] = [];
+const logs = new OpenedLogs(SMALL);
 
 function newEtcdOptions() {
   return { endpoints: etcd.endpoints, prefix: `test${++prefixes}`, timeoutMs: 3000 };
 }
 
-async function opening(options: OpenOptions): Promise<Tango> {
-  const tango = await open({ ...SMALL, ...options });
-  opened.push(tango);
-  return tango;
-}
-
 async function openTwo(options: OpenOptions = {}): Promise<[Tango, Tango]> {
   const all = { ...options, etcd: newEtcdOptions() };
-  return [await opening(all), await opening(all)];
+  return [await logs.openWithThreads(all), await logs.openWithThreads(all)];
 }
 
 test.before(async () => {
   etcd = await EtcdCluster.start();
 });
-test.after.each(async () => {
-  await Promise.all(opened.splice(0).map((tango) => tango.close()));
-});
+test.after.each(() => logs.close());
 test.after(() => etcd.stop());
 
 test('objects and transactions work across processes and threads', async () => {
   const [one, other] = await openTwo();
   const [here, there] = [await one.map<string, number>('m'), await other.map<string, number>('m')];
-  const thread = await attach(other.handle);
-  opened.unshift(thread);
+  const thread = await logs.attach(other);
   const third = await thread.map<string, number>('m');
   const count = (tango: Tango, map: typeof here): Promise<unknown> =>
     tango.transact(() => map.setSync('n', (map.get('n') ?? 0) + 1));
@@ -228,7 +219,7 @@ inLongRun(test)('rejects changes but serves reads after the log is deleted from 
 });
 
 test('a running log migrates to etcd together with concurrent changes', async () => {
-  const own = await opening({});
+  const own = await logs.openWithThreads({});
   const map = await own.map<number, number>('m');
   await map.set(-1, -1);
   const thread = await attach(own.handle);
@@ -239,7 +230,7 @@ test('a running log migrates to etcd together with concurrent changes', async ()
   })();
   const position = own.log.tailSync();
   const moved = await own.migrate({ etcd: newEtcdOptions() });
-  opened.push(moved);
+  logs.add(moved);
   await writing;
   assert.is(await codeOf(() => map.set(1, 1)), 'ERR_CLOSED');
   const there = await moved.map<number, number>('m');
@@ -251,7 +242,7 @@ test('a running log migrates to etcd together with concurrent changes', async ()
 inLongRun(test)(
   'a store migrates to etcd only once, and a backup brings it back to disk',
   async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+    const folder = temporaryDirectory();
     const directory = join(folder, 'store');
     const own = await open({ ...SMALL, directory });
     await (await own.map('m')).set('x', 1);
@@ -266,9 +257,8 @@ inLongRun(test)(
       await tango.close();
     }
     assert.is(await codeOf(() => open({ directory })), 'ERR_UNSUPPORTED');
-    const back = await opening({ directory: join(folder, 'back') });
+    const back = await logs.openWithThreads({ directory: join(folder, 'back') });
     assert.is((await back.map('m')).get('x'), 3);
-    rmSync(folder, { recursive: true });
   },
 );
 
@@ -276,7 +266,7 @@ inLongRun(test)('a failed migration changes nothing', async () => {
   const [one] = await openTwo();
   await one.sync();
   const taken = { endpoints: etcd.endpoints, prefix: `test${prefixes}` };
-  const own = await opening({});
+  const own = await logs.openWithThreads({});
   const map = await own.map('m');
   assert.is(await codeOf(() => own.migrate({ etcd: taken })), 'ERR_INVALID_ARGUMENT');
   await map.set('x', 1);
@@ -285,7 +275,7 @@ inLongRun(test)('a failed migration changes nothing', async () => {
 
 test('rejects invalid and unsupported options', async () => {
   const taken = newEtcdOptions();
-  await opening({ etcd: taken });
+  await logs.openWithThreads({ etcd: taken });
   const wrong: [OpenOptions, string][] = [
     [{ etcd: taken, logBytes: 2 * 2 ** 20 }, 'ERR_INVALID_ARGUMENT'],
     [{ etcd: { ...newEtcdOptions(), prefix: '' } }, 'ERR_INVALID_ARGUMENT'],

@@ -1,7 +1,5 @@
 /** Tests the log format in etcd: upgrades, data from later versions, and rejected opens. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { encodeEntries } from '../../../runtime/cluster/entry-batch.ts';
@@ -12,10 +10,11 @@ import { openIn } from '../../../runtime/cluster/testing/etcd-logs.ts';
 import { Recorder } from '../../../runtime/cluster/testing/recorder.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { EntryKind } from '../../../shared-memory/entry-layout.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { abortedAtNextThread, digestsIn, setFormat, withoutMemory } from '../disk/refused-opens.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const formats = etcdSuite('formats in etcd');
 const logs = new OpenedLogs();
@@ -125,7 +124,7 @@ test('a rejected open creates no log, and an abort after the creation has no eff
 });
 
 test('a store is unchanged by a rejected migration, and migrates to the current format', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'tangolog-formats-'));
+  const directory = temporaryDirectory();
   const tango = await open({ directory, logBytes: 2 ** 20 });
   await (await tango.map('map')).set('key', 1);
   await tango.close();
@@ -137,7 +136,6 @@ test('a store is unchanged by a rejected migration, and migrates to the current 
   assert.equal(digestsIn(directory), before);
   assert.is((await (await openAt('moved', larger)).map('map')).get('key'), 1);
   assert.is(JSON.parse(await admin.value('moved/meta')).format, FORMAT);
-  rmSync(directory, { recursive: true });
 });
 
 async function appendEntry(prefix: string, kind: number, payload: Uint8Array): Promise<void> {

@@ -1,6 +1,5 @@
 /** Tests the size limit of a log in etcd: raising it, removing it, and its effect on migration. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
@@ -9,10 +8,11 @@ import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cl
 import { FaultyProxy } from '../../../runtime/cluster/testing/faulty-proxy.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { digestsIn, withoutMemory } from '../disk/refused-opens.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const MIB = 2 ** 20;
 
@@ -28,7 +28,7 @@ function test(name: string, body: () => Promise<void>): void {
 }
 
 limits.before(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-limits-'));
+  folder = temporaryDirectory();
   cluster = await EtcdCluster.start();
   admin = new EtcdAdmin({ endpoints: cluster.endpoints });
 });
@@ -38,7 +38,6 @@ limits.after.each(() => logs.close());
 limits.after(async () => {
   admin.close();
   await cluster.stop();
-  rmSync(folder, { recursive: true });
 });
 
 function at(prefix: string) {

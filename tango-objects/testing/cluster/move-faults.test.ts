@@ -2,10 +2,9 @@
  * Injects failures and process deaths while a log migrates to a cluster. Afterwards exactly one of the two
  * logs must be active, and it must contain everything that was acknowledged.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
@@ -15,9 +14,9 @@ import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
 import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf } from '../support/opened-logs.ts';
 
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 const WAIT_MS = 60_000;
@@ -101,12 +100,11 @@ function test(name: string, body: () => Promise<void>): void {
 moves.before(async () => {
   etcd = await EtcdCluster.start();
   admin = new EtcdAdmin({ endpoints: etcd.endpoints });
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+  folder = temporaryDirectory();
 });
 moves.after(async () => {
   admin.close();
   await etcd.stop();
-  rmSync(folder, { recursive: true });
 });
 
 for (const [step, at] of Object.entries(STEPS)) {

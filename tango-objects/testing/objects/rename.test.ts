@@ -1,16 +1,15 @@
 /** Tests `tango.rename()` in memory. upgrade-places.test.ts covers the other storage locations, and kills. */
-import { suite } from 'uvu';
+
 import * as assert from 'uvu/assert';
 import { running } from '../../../runtime/objects/base/running.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { BUILT_IN_CLASSES } from '../../built-in-types.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
-const test = withCaseFilter(suite('rename'));
 const logs = new OpenedLogs({ compaction: false });
-test.after.each(() => logs.close());
+const test = logs.suite('rename');
 
 async function twoClients(): Promise<[Tango, Tango]> {
   const tango = await logs.open();

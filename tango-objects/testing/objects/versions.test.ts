@@ -1,20 +1,18 @@
 /** Tests `static version`: what restore() learns, and that older code never overwrites a newer state. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { FrozenState, Restoring } from '../../../runtime/objects/base/object-state.ts';
 import { BUILT_IN_TYPE_NAMES } from '../../../runtime/objects/base/object-version.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { BUILT_IN_TYPES } from '../../built-in-types.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const OLD = 'ERR_OLD_VERSION';
 
@@ -63,18 +61,8 @@ class Tally3 extends Tally2 {
   static override readonly version = 3;
 }
 
-const versions = suite('versions of custom objects');
-const test = withCaseFilter(versions);
 const logs = new OpenedLogs({ logBytes: 4 * 2 ** 20, actorThreads: 1 });
-let folder: string;
-
-versions.before.each(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-'));
-});
-versions.after.each(async () => {
-  await logs.close();
-  rmSync(folder, { recursive: true });
-});
+const test = logs.suite('versions of custom objects');
 
 async function compact(tango: Tango): Promise<void> {
   await tango.sync();
@@ -114,7 +102,7 @@ test('a rolling deploy between threads retains the new field', async () => {
 });
 
 test('a rolling deploy in a shared store retains the new field', () =>
-  rollingDeploy(() => logs.openWithThreads({ directory: folder, processes: true })));
+  rollingDeploy(() => logs.openWithThreads({ directory: logs.directory, processes: true })));
 
 onlyIf(ETCD_VERSION !== undefined, inLongRun(test))(
   'a rolling deploy over etcd retains the new field',
@@ -161,7 +149,7 @@ test('new code waits for a checkpoint that old code has begun', async () => {
 });
 
 test('a rollback is rejected after a restart, and in a backup', async () => {
-  const [directory, copy] = [join(folder, 'store'), join(folder, 'copy')];
+  const [directory, copy] = [join(logs.directory, 'store'), join(logs.directory, 'copy')];
   const first = await logs.openWithThreads({ directory });
   await (await first.object(Tally2, 't')).add(1);
   await compact(first);
@@ -296,4 +284,4 @@ test('ignores a static member that is not a version, and warns once about a numb
   for (const { type } of BUILT_IN_TYPES) assert.ok(BUILT_IN_TYPE_NAMES.includes(type.typeName));
 });
 
-versions.run();
+test.run();
