@@ -1,7 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { SequencerMemory } from '../shared-memory/sequencer-memory.ts';
-import { allocateSequencer } from '../shared-memory/sequencer-sizes.ts';
+import { allocateSequencer, SequencerMemory } from '../shared-memory/sequencer-memory.ts';
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
 import { Backpointers, streamOfHeader } from '../shared-memory/stream-header.ts';
 import type { ActorContext } from './actor.ts';

@@ -13,8 +13,7 @@
 import { randomUUID } from 'node:crypto';
 import { BroadcastChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { performance, setInterval } from '../shared-memory/real-time.ts';
-import { noteSharedGarbage } from '../shared-memory/shared-garbage.ts';
-import { allocateTable } from '../shared-memory/shared-table.ts';
+import { allocateTable, noteSharedGarbage } from '../shared-memory/shared-table.ts';
 import type { LogMemory } from './log-memory.ts';
 
 export interface TableId {

@@ -14,7 +14,7 @@ import { NO_THREAD } from '../shared-memory/thread-table.ts';
 import type { BackendThreadData } from './backends/backend.ts';
 import { loadBackendActor, startBackendWatch } from './backends/backend-thread.ts';
 import type { ClientTimes } from './log/client-options.ts';
-import type { ActorThread } from './log/thread-client.ts';
+import type { ActorThread } from './log/log-client.ts';
 
 export interface LogThreadData extends ActorThreadData {
   readonly times: ClientTimes;

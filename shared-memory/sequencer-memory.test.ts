@@ -2,8 +2,7 @@ import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { STREAM_INDEX_OFFSET } from './sequencer-layout.ts';
-import { SequencerMemory } from './sequencer-memory.ts';
-import { allocateSequencer } from './sequencer-sizes.ts';
+import { allocateSequencer, SequencerMemory } from './sequencer-memory.ts';
 import { CACHE_LINE_BYTES } from './words.ts';
 
 const K = 4;

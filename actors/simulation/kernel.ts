@@ -1,6 +1,12 @@
 /**
  * The simulator's engine. It pops the next event from the queue and runs the actor's step for it. It also
  * injects stalls before a step and kills within a step.
+ *
+ * Actors have priorities, after PCT (probabilistic concurrency testing, Burckhardt et al.). Events of a
+ * low-priority actor are delayed, so that actors of higher priority run first. At a few steps chosen in
+ * advance, the actor that is about to run drops to the lowest priority, which lets the others run for a long
+ * time between two of its steps. A priority is modelled as a bounded lag in virtual time, so no actor
+ * starves.
  */
 import { assert } from '../../shared-memory/assert.ts';
 import type { Actor } from '../actor.ts';
@@ -24,6 +30,12 @@ import { Trace, TraceEvent } from './trace.ts';
 const DEFERRED_TIE = 0xffff_ffff;
 /** The tie-breaker of a stalled actor's events. They run before other events of the same time, in order. */
 const FIRST_TIE = 0;
+/** Priority changes happen within this many steps, which is roughly the length of a run. */
+const STEPS_OF_RUN = 600;
+const LAG_MIN_MS = 0.01;
+/** Bounds for how long an actor pauses when it drops to the lowest priority. */
+const DEMOTION_MIN_MS = 1;
+const DEMOTION_MAX_MS = 300;
 
 export class Kernel implements ActorEnvironment {
   readonly seed: number;
@@ -43,7 +55,9 @@ export class Kernel implements ActorEnvironment {
   /** The events that became due during each actor's stall, in order. */
   readonly #backlogs = new Map<SimulatedActor, SimulationEvent[]>();
   readonly #kills: Random;
-  readonly #priorities: Priorities;
+  readonly #priorities: Random;
+  /** The step numbers at which a priority changes, in descending order. */
+  readonly #priorityChanges: number[];
   readonly #network: Network;
   readonly #stepsMax: number;
   /** The Message that is reused for every delivery, as on a real thread. */
@@ -63,8 +77,10 @@ export class Kernel implements ActorEnvironment {
     this.#stepsMax = stepsMax ?? STEPS_MAX;
     this.faults = drawFaults(this.#streams.fork('faults'), faults);
     this.#drawnKillsLeft = this.faults.killsMax;
-    const priorities = this.#streams.fork('priorities');
-    this.#priorities = new Priorities(this.counts, priorities, this.faults);
+    this.#priorities = this.#streams.fork('priorities');
+    const length = this.faults.lagMs > 0 ? this.faults.priorityChanges : 0;
+    this.#priorityChanges = Array.from({ length }, () => 1 + this.#priorities.below(STEPS_OF_RUN));
+    this.#priorityChanges.sort((a, b) => b - a);
   }
 
   now(): number {
@@ -86,7 +102,10 @@ export class Kernel implements ActorEnvironment {
       this.#streams.fork(`actor ${this.#actorsAdded}`),
     );
     this.actors.set(id, instance);
-    instance.lagMs = this.#priorities.initialLag();
+    const { lagMs } = this.faults;
+    // Half of the actors have no lag.
+    if (lagMs > 0 && !this.#priorities.chance(0.5))
+      instance.lagMs = this.#priorities.logarithmic(LAG_MIN_MS, Math.max(LAG_MIN_MS, lagMs));
     this.trace.nameActor(id, actor.role);
     if (this.faults.killRate > 0 && this.faults.killable.includes(id)) {
       instance.mayDieBeforeEffect(drawKillEffect(this.faults, this.#kills));
@@ -236,7 +255,7 @@ export class Kernel implements ActorEnvironment {
     const { delayMinMs, detectionMs } = this.faults;
     this.faults = { ...NO_FAULTS, delayMinMs, delayMeanMs: delayMinMs, detectionMs };
     this.#drawnKillsLeft = 0;
-    this.#priorities.stop();
+    this.#priorityChanges.length = 0;
     for (const instance of this.actors.values()) {
       instance.lagMs = 0;
       this.resume(instance);
@@ -290,11 +309,26 @@ export class Kernel implements ActorEnvironment {
 
   /** Returns true if the event was postponed, because its actor has a low priority or is stalled. */
   #postpone(instance: SimulatedActor, event: SimulationEvent): boolean {
-    const now = this.#now;
-    const isDue = event.deferred || !this.#priorities.defers(instance, now);
+    const isDue = event.deferred || !this.#defers(instance);
     event.deferred = true;
     if (isDue) return this.#queueIfStalled(instance, event);
     this.queue.push(instance.deferredTo, DEFERRED_TIE, event);
+    return true;
+  }
+
+  /** Returns whether the actor's current event is deferred. If so, it runs at `instance.deferredTo`. */
+  #defers(instance: SimulatedActor): boolean {
+    const now = this.#now;
+    if (this.counts.steps >= (this.#priorityChanges.at(-1) ?? Number.POSITIVE_INFINITY)) {
+      this.#priorityChanges.pop();
+      this.counts.priorityChanges += 1;
+      instance.lagMs = this.faults.lagMs;
+      const fallMs = this.#priorities.logarithmic(DEMOTION_MIN_MS, DEMOTION_MAX_MS);
+      instance.deferredTo = Math.max(instance.deferredTo, now + fallMs);
+    }
+    if (instance.lagMs === 0 && instance.deferredTo < now) return false;
+    this.counts.deferred += 1;
+    instance.deferredTo = Math.max(instance.deferredTo, now + instance.lagMs);
     return true;
   }
 
@@ -343,66 +377,6 @@ export class Kernel implements ActorEnvironment {
       this.onKilled(id);
     };
     this.push(this.faults.detectionMs, SimulationEvent.callback(notify));
-  }
-}
-
-/** Priority changes happen within this many steps, which is roughly the length of a run. */
-const STEPS_OF_RUN = 600;
-const LAG_MIN_MS = 0.01;
-/** Bounds for how long an actor pauses when it drops to the lowest priority. */
-const DEMOTION_MIN_MS = 1;
-const DEMOTION_MAX_MS = 300;
-
-/**
- * Priority-based scheduling, after PCT (probabilistic concurrency testing, Burckhardt et al.). Events of a
- * low-priority actor are delayed, so that actors of higher priority run first. At a few steps chosen in
- * advance, the actor that is about to run drops to the lowest priority, which lets the others run for a long
- * time between two of its steps.
- *
- * A priority is modelled as a bounded lag in virtual time, so no actor starves.
- */
-class Priorities {
-  readonly #counts: Counts;
-  readonly #random: Random;
-  #lagMs: number;
-  /** The step numbers at which a priority changes, in descending order. */
-  readonly #changes: number[];
-
-  constructor(counts: Counts, random: Random, { lagMs, priorityChanges }: Faults) {
-    this.#counts = counts;
-    this.#random = random;
-    this.#lagMs = lagMs;
-    const changes = lagMs > 0 ? priorityChanges : 0;
-    this.#changes = Array.from({ length: changes }, () => 1 + random.below(STEPS_OF_RUN));
-    this.#changes.sort((a, b) => b - a);
-  }
-
-  /** Draws the lag of a new actor. Half of the actors have none. */
-  initialLag(): number {
-    const lagMs = this.#lagMs;
-    if (lagMs === 0 || this.#random.chance(0.5)) return 0;
-    return this.#random.logarithmic(LAG_MIN_MS, Math.max(LAG_MIN_MS, lagMs));
-  }
-
-  /** Returns whether the actor's current event is deferred. If so, it runs at `instance.deferredTo`. */
-  defers(instance: SimulatedActor, now: number): boolean {
-    if (this.#counts.steps >= (this.#changes.at(-1) ?? Number.POSITIVE_INFINITY)) {
-      this.#changes.pop();
-      this.#counts.priorityChanges += 1;
-      instance.lagMs = this.#lagMs;
-      const fallMs = this.#random.logarithmic(DEMOTION_MIN_MS, DEMOTION_MAX_MS);
-      instance.deferredTo = Math.max(instance.deferredTo, now + fallMs);
-    }
-    if (instance.lagMs === 0 && instance.deferredTo < now) return false;
-    this.#counts.deferred += 1;
-    instance.deferredTo = Math.max(instance.deferredTo, now + instance.lagMs);
-    return true;
-  }
-
-  /** Cancels the remaining priority changes, and gives new actors no lag. */
-  stop(): void {
-    this.#lagMs = 0;
-    this.#changes.length = 0;
   }
 }
 

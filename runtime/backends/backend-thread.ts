@@ -9,7 +9,7 @@
 import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import type { ClientTimes } from '../log/client-options.ts';
-import type { ActorThread } from '../log/thread-client.ts';
+import type { ActorThread } from '../log/log-client.ts';
 import type { BackendThreadData } from './backend.ts';
 
 /** Loads the code of the backend's actor, and returns the function that creates the actor. */

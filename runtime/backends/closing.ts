@@ -111,19 +111,17 @@ export interface FlushableLog {
 }
 
 /** The registered logs. `appends` is this thread's append count at the last flush from `beforeExit`. */
-const logs = new Map<FlushableLog, { readonly mayLag: () => boolean; appends?: number }>();
+const logs = new Map<FlushableLog, { readonly memory: LogMemory; appends?: number }>();
 
 /**
  * Flushes on-disk logs before the owner's thread exits. Calls with `durability: 'later'` do not wait for
  * the disk, so the thread could otherwise exit before its last changes are written.
  *
  * Registers a log to be flushed on `beforeExit`.
- *
- * @param mayLag Returns whether any thread has used `durability: 'later'`.
  */
-export function flushBeforeExit(log: FlushableLog, mayLag: () => boolean): void {
+export function flushBeforeExit(log: FlushableLog, memory: LogMemory): void {
   if (logs.size === 0) process.on('beforeExit', flushAll);
-  logs.set(log, { mayLag });
+  logs.set(log, { memory });
 }
 
 export function cancelFlushBeforeExit(log: FlushableLog): void {
@@ -136,7 +134,7 @@ export function cancelFlushBeforeExit(log: FlushableLog): void {
  */
 function flushAll(): void {
   for (const [log, before] of logs) {
-    if (!before.mayLag()) continue;
+    if (before.memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] === 0) continue;
     const { disk, thread } = log.stats();
     if (disk?.behind === 0 || thread.appends === before.appends) continue;
     before.appends = thread.appends;

@@ -10,12 +10,11 @@ import { asSignal } from '../../common/arguments.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
-import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
+import { isJournalMissing } from '../log/client-options.ts';
 import { checkCanBecomeDurable, untilDurable } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
-import { isJournalMissing } from '../log/membership.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
 import type { OpenOptions } from '../options/open-options.ts';
@@ -127,7 +126,7 @@ class DiskBackend extends MemoryBackend {
 
   override async start(link: MailboxLink, log: FlushableLog): Promise<void> {
     await this.#store.startJournal(link);
-    flushBeforeExit(log, () => this.memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] !== 0);
+    flushBeforeExit(log, this.memory);
     this.#started = { link, log };
   }
 

@@ -74,7 +74,7 @@ class SharedDiskBackend extends MemoryBackend {
 
   override async start(_link: MailboxLink, log: FlushableLog): Promise<void> {
     await this.#store.start(this.memory);
-    flushBeforeExit(log, () => this.#acknowledgesEarly);
+    flushBeforeExit(log, this.memory);
     this.#log = log;
   }
 

@@ -10,10 +10,9 @@ import { decodeMessage, encodeMessage, MESSAGE_WORDS_MAX } from '../../actors/me
 import { gatewayThread } from '../../actors/placement.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { Flight } from '../../shared-memory/flight.ts';
-import { DEFAULT_TIMES } from '../log/client-options.ts';
+import { DEFAULT_TIMES, membershipOf } from '../log/client-options.ts';
 import type { Upstream } from '../log/log-access.ts';
 import { LogClient } from '../log/log-client.ts';
-import { membershipOf } from '../log/membership.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
 import { BatchSender } from './batch-sender.ts';
 import type { OwnBatch } from './cluster-log.ts';

@@ -1,8 +1,8 @@
 /** Deadlines and retry waits for log operations, and the errors that they throw when time runs out. */
 import type { ActorId } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
+import { hasActorThreads } from './client-options.ts';
 import type { LogAccess } from './log-access.ts';
-import { hasActorThreads } from './membership.ts';
 import { ACTOR_EXITED, type Procedure, pause } from './procedure.ts';
 
 /**

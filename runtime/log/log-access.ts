@@ -134,7 +134,7 @@ export abstract class LogAccess {
   startActors = (): void => {};
   /**
    * Called after one in APPENDS_PER_TIMED fast-path appends. A loop of such appends never waits, so this is
-   * where it can detect that the owner has exited (owner-polling.ts).
+   * where it can detect that the owner has exited (runtime/tango.ts).
    */
   onTimedAppend = (): void => {};
   /** The sequence number of this thread's last append. */

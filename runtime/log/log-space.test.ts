@@ -1,10 +1,11 @@
 /** Tests the space accounting of a store between a trim and the next measurement of the free disk space. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Flight } from '../../shared-memory/flight.ts';
 import { smallLog } from '../simulation/small-log.ts';
 import { DEFAULT_TIMES } from './client-options.ts';
-import { clientOn } from './thread-client.ts';
+import { clientOn } from './log-client.ts';
 
 const MIB = 2 ** 20;
 const logSpace = suite('log space');

@@ -21,13 +21,17 @@ import {
   type Timer,
 } from '../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
-import type { LinkKind, Membership } from './client-options.ts';
+import {
+  isJournalMissing,
+  type LinkKind,
+  type Membership,
+  membershipOf,
+} from './client-options.ts';
 import { Deferred } from './deferred.ts';
 import { isDiskFullError, journalDownError } from './disk-error.ts';
 import type { Durability } from './durability.ts';
 import { DurableResults, type DurableResultsHost, type InlineSync } from './durable-results.ts';
 import { LogClient, type LogClientOptions } from './log-client.ts';
-import { isJournalMissing, membershipOf } from './membership.ts';
 import { closedError } from './open-state.ts';
 import { closePins, openPins } from './pins.ts';
 import type { Procedure } from './procedure.ts';

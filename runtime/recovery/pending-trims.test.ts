@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Flight } from '../../shared-memory/flight.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
-import { clientOn } from '../log/thread-client.ts';
+import { clientOn } from '../log/log-client.ts';
 import { smallLog } from '../simulation/small-log.ts';
 import { PendingTrims } from './pending-trims.ts';
 

@@ -4,7 +4,7 @@ import { hostIndexOf, sequencerActor, unitActor } from '../../actors/actor-ids.t
 import { allocateLog, LogMemory } from '../../actors/log-memory.ts';
 import { applyPlacement, placeActors } from '../../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER, ProjectionMap } from '../../actors/projection.ts';
-import { hasActorThreads } from '../log/membership.ts';
+import { hasActorThreads } from '../log/client-options.ts';
 import { actorsAt, pickHostThread } from './placement.ts';
 
 /** Threads 0 to 2 host actors, and thread 3 is the housekeeper's. */

@@ -6,8 +6,8 @@ import { hostIndexOf, type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import type { ActorId } from '../../actors/message.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import { hasActorThreads } from '../log/client-options.ts';
 import type { LogAccess } from '../log/log-access.ts';
-import { hasActorThreads } from '../log/membership.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { type Change, reconfigure } from './reconfigure.ts';
 

@@ -14,8 +14,8 @@ import {
 import { actorStallDetector } from '../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import { hasActorThreads } from '../log/client-options.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
-import { hasActorThreads } from '../log/membership.ts';
 import { actorsAt } from './placement.ts';
 import { repair } from './repair.ts';
 

@@ -13,9 +13,8 @@ import { call, type Procedure } from '../log/procedure.ts';
 import { decidePosition, readPosition } from '../log/read.ts';
 import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
 import type { LoggedOperation, OperationOutcome } from './log-checker.ts';
-import type { Outcome } from './operation.ts';
 import type { Invariants } from './simulated-invariants.ts';
-import type { SimulatedLog } from './simulated-log.ts';
+import type { Outcome, SimulatedLog } from './simulated-log.ts';
 import type { Observer } from './simulated-observer.ts';
 import { StreamPlayer } from './stream-player.ts';
 

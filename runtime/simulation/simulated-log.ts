@@ -22,6 +22,7 @@ import { journalThread } from '../../actors/placement.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import type { Simulation } from '../../actors/simulation/simulation.ts';
 import { StorageUnit } from '../../actors/storage-unit.ts';
+import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { Quiescence } from '../../shared-memory/quiescence.ts';
 import { NO_THREAD, type ThreadIndex } from '../../shared-memory/thread-table.ts';
@@ -34,7 +35,6 @@ import type { Procedure } from '../log/procedure.ts';
 import { Housekeeper } from '../recovery/housekeeper.ts';
 import { Monitor } from '../recovery/monitor.ts';
 import { HostedActor, type MidStepStalls, type Slowness } from './hosted-actor.ts';
-import { Operation, type Outcome } from './operation.ts';
 import { type MemoryListener, SimulatedMemory } from './simulated-memory.ts';
 import { Supervisor } from './simulated-supervisor.ts';
 import { ABSENT, HOUSEKEEPER, JOURNAL, SimulatedThread, simulationId } from './simulated-thread.ts';
@@ -74,8 +74,6 @@ export interface DiskParts {
   /** Creates the journal actor, each time the journal's thread is started. */
   journal(client: LogClient): Actor;
 }
-
-export { Operation, type Outcome } from './operation.ts';
 
 const JOURNAL_REQUESTS: readonly number[] = [
   MessageType.JOURNAL_SYNC,
@@ -359,5 +357,45 @@ export class SimulatedLog extends TestLog {
     const thread = new SimulatedThread(this.memory.threads, index, isAlive);
     this.threads[index] = thread;
     return thread;
+  }
+}
+
+/** How an operation ended, as plain data. */
+export type Outcome<T> =
+  | { readonly kind: 'done'; readonly value: T }
+  | {
+      readonly kind: 'failed';
+      readonly code: TangoErrorCode;
+      readonly position?: Position;
+    };
+
+/** A pending operation. `outcome` is set when it completes. */
+export class Operation<T> {
+  outcome: Outcome<T> | undefined;
+  /** The error code and message, if the operation failed. */
+  reason = '';
+  readonly #onEnd: ((outcome: Outcome<T>) => void) | undefined;
+
+  constructor(onEnd?: (outcome: Outcome<T>) => void) {
+    this.#onEnd = onEnd;
+  }
+
+  done(value: T): void {
+    this.#end({ kind: 'done', value });
+  }
+
+  /** Records a TangoError as the outcome. Any other error is a bug and is rethrown to fail the run. */
+  failed(error: unknown): void {
+    if (!(error instanceof TangoError)) throw error;
+    const { code, position } = error;
+    this.reason = `${code}: ${error.message}`;
+    const failed = { kind: 'failed', code } as const;
+    this.#end(position === undefined ? failed : { ...failed, position });
+  }
+
+  #end(outcome: Outcome<T>): void {
+    assert(this.outcome === undefined, 'an operation ends once');
+    this.outcome = outcome;
+    this.#onEnd?.(outcome);
   }
 }

@@ -10,7 +10,7 @@ import { streamHeaderWords } from '../../shared-memory/entry-layout.ts';
 import { allocateHostTable } from '../../shared-memory/host-table.ts';
 import { allocateUsage } from '../../shared-memory/log-usage.ts';
 import { allocateProcessTable } from '../../shared-memory/process-table.ts';
-import { allocateSequencer } from '../../shared-memory/sequencer-sizes.ts';
+import { allocateSequencer } from '../../shared-memory/sequencer-memory.ts';
 import { allocateStoreProgress } from '../../shared-memory/store-progress.ts';
 import { allocateThreadTable } from '../../shared-memory/thread-table.ts';
 import { allocateUnit } from '../../shared-memory/unit-memory.ts';

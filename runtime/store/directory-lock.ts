@@ -9,7 +9,7 @@
  * full for that file, an existing store is locked without it.
  *
  * Earlier versions of tangolog lock the directory by creating a folder named `lock`. The file of that name
- * prevents them from doing so. If such a version holds the folder, locking fails (folder-lock.ts).
+ * prevents them from doing so. If such a version holds the folder, locking fails (isFolderLock()).
  */
 
 import {

@@ -4,8 +4,7 @@ import { allocateLog, LogMemory } from '../../actors/log-memory.ts';
 import { firstProjection } from '../../actors/projection.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
-import type { LogClient } from '../log/log-client.ts';
-import { clientOn } from '../log/thread-client.ts';
+import { clientOn, type LogClient } from '../log/log-client.ts';
 import { checkOpenOptions, type OpenOptions } from '../options/open-options.ts';
 
 export function clientOfLog(tail: number, options: OpenOptions = {}): LogClient {

@@ -30,8 +30,8 @@ import { NO_THREAD, type ThreadIndex } from '../../shared-memory/thread-table.ts
 import type { ClusterLog } from '../cluster/cluster-log.ts';
 import { Gateway } from '../cluster/gateway.ts';
 import { type ClientTimes, DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
+import { clientOn } from '../log/log-client.ts';
 import { MailboxLink } from '../log/mailbox-link.ts';
-import { clientOn } from '../log/thread-client.ts';
 import { connectBackend, openAs } from '../open.ts';
 import { allocateLogBuffers } from '../options/log-allocation.ts';
 import { checkOpenOptions, type OpenOptions } from '../options/open-options.ts';

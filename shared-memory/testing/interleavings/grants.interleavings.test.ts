@@ -2,10 +2,10 @@
  * A reader skips the positions of other streams. Meanwhile, more positions are granted, a thread dies in
  * the middle of a grant, and the tail jumps over positions that were written without a sequencer.
  */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { SequencerMemory } from '../../sequencer-memory.ts';
-import { allocateSequencer } from '../../sequencer-sizes.ts';
+import { allocateSequencer, SequencerMemory } from '../../sequencer-memory.ts';
 import { someOf } from '../amounts.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program } from './machine.ts';

@@ -154,38 +154,38 @@ export class DiskLogClients {
   }
 
   #acknowledge(position: Position): void {
-    const [held] = this.#log.at(position).slice(-1);
+    const [content] = this.#log.at(position).slice(-1);
     // Another client may have trimmed it meanwhile.
-    if (held.includes(':')) this.#history.acknowledge(position, held);
+    if (content.includes(':')) this.#history.acknowledge(position, content);
   }
 
   /** Reads a position from memory now, and records the result once it is durable. */
   #peek(client: number, position: Position): void {
-    const [held] = this.#log.at(position).slice(-1);
+    const [content] = this.#log.at(position).slice(-1);
     const acknowledged = this.#completion<string>(client, () => {
-      if (held.includes(':')) this.#history.acknowledge(position, held);
+      if (content.includes(':')) this.#history.acknowledge(position, content);
     });
-    acknowledged.done(held);
+    acknowledged.done(content);
   }
 
   #read(client: number, position: Position, read: typeof readPosition): void {
     const { world, memory } = this.#log;
     const wasTrimmed = this.#history.isTrimmed(position);
     const wasEvicted = position < memory.sequencer.windowMark();
-    const acknowledged = this.#completion<string>(client, (held) => {
-      if (held.includes(':')) this.#history.acknowledge(position, held);
+    const acknowledged = this.#completion<string>(client, (content) => {
+      if (content.includes(':')) this.#history.acknowledge(position, content);
     });
     const done = (entry: LogEntry): void => {
       if (this.isOver) return;
-      const held = describeContent(entry.kind === 'data' ? entry : entry.kind);
+      const content = describeContent(entry.kind === 'data' ? entry : entry.kind);
       const trimMark = memory.sequencer.trimMark();
-      this.#history.checkRead(position, held, trimMark);
+      this.#history.checkRead(position, content, trimMark);
       assert(
-        !wasTrimmed || held === 'trimmed',
+        !wasTrimmed || content === 'trimmed',
         `a trimmed entry is not read: position=${position}`,
       );
       if (wasEvicted && position >= trimMark) world.mark(`read from the file: ${entry.kind}`);
-      acknowledged.done(held);
+      acknowledged.done(content);
     };
     this.#run(client, (one) => read(one, position), { done, failed: acknowledged.failed });
   }

@@ -19,7 +19,7 @@ import { HOUSEKEEPER, JOURNAL } from '../../../simulation/simulated-thread.ts';
 import { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import { smallShape } from '../../../store/testing/store-entries.ts';
 import { DiskLogClients } from './disk-log-clients.ts';
-import { DurabilityChecker, type Held, type LogContents } from './durability-checker.ts';
+import { type Content, DurabilityChecker, type LogContents } from './durability-checker.ts';
 import { LogDisk } from './log-disk.ts';
 
 const RUNS = 4;
@@ -154,9 +154,9 @@ function rejectAppendsAndCheckFlushed({ memory, tail }: SimulatedLog): void {
 function contentsOf(log: SimulatedLog): LogContents {
   const trimMark = log.memory.sequencer.trimMark();
   const { tail } = log;
-  const held = new Map<number, Held>();
+  const byPosition = new Map<number, Content>();
   for (let position = trimMark; position < tail; position++) {
-    held.set(position, log.at(position).at(-1) ?? 'lost');
+    byPosition.set(position, log.at(position).at(-1) ?? 'lost');
   }
-  return { trimMark, tail, held };
+  return { trimMark, tail, byPosition };
 }

@@ -5,13 +5,13 @@ import { assert } from '../../../../shared-memory/assert.ts';
 import type { Position } from '../../../log/log-entry.ts';
 
 /** The content of a position: 'junk', 'trimmed', or an entry's writer and text. */
-export type Held = string;
+export type Content = string;
 
 /** The in-memory contents of a log, from the trim mark to the tail. */
 export interface LogContents {
   readonly trimMark: Position;
   readonly tail: Position;
-  readonly held: ReadonlyMap<Position, Held>;
+  readonly byPosition: ReadonlyMap<Position, Content>;
 }
 
 const SUMMARY = /:summary (\d+)/;
@@ -23,7 +23,7 @@ export function summaryOf(position: Position): string {
 
 export class DurabilityChecker {
   /** The acknowledged entries. The next run must recover them. */
-  readonly #acknowledged = new Map<Position, Held>();
+  readonly #acknowledged = new Map<Position, Content>();
   /** The positions whose trim was acknowledged, and those whose trim has begun. */
   readonly #trimmed = new Set<Position>();
   readonly #trimming = new Set<Position>();
@@ -31,21 +31,21 @@ export class DurabilityChecker {
   /** The summary entries that were appended, whether or not they were acknowledged. */
   readonly #summaries = new Map<Position, string>();
   /** The position of each entry, which must never change. */
-  readonly #placed = new Map<Held, Position>();
+  readonly #placed = new Map<Content, Position>();
   /** The log at the end of the last run. Clients may have seen these entries, but they may not be durable. */
-  #last: LogContents = { trimMark: 0, tail: 0, held: new Map() };
+  #last: LogContents = { trimMark: 0, tail: 0, byPosition: new Map() };
   #isWhole = false;
   /** The number of unacknowledged entries that were lost, which is allowed. */
   lost = 0;
 
   /** Records that an entry was acknowledged to its writer or returned to a reader. */
-  acknowledge(position: Position, held: Held): void {
-    const before = this.#acknowledged.get(position) ?? held;
+  acknowledge(position: Position, content: Content): void {
+    const before = this.#acknowledged.get(position) ?? content;
     assert(
-      before === held,
+      before === content,
       `the reported content of a position never changes: position=${position}`,
     );
-    this.#acknowledged.set(position, held);
+    this.#acknowledged.set(position, content);
   }
 
   /** Whether a trim of this position alone was acknowledged. */
@@ -54,7 +54,7 @@ export class DurabilityChecker {
   }
 
   /** Checks that a read returns the acknowledged entry, unless a trim of the entry has begun. */
-  checkRead(position: Position, found: Held, trimMark: Position): void {
+  checkRead(position: Position, found: Content, trimMark: Position): void {
     const acknowledged = this.#acknowledged.get(position) ?? found;
     const isGone = found === 'trimmed' && (position < trimMark || this.#trimming.has(position));
     assert(
@@ -88,7 +88,7 @@ export class DurabilityChecker {
 
   /** Checks the recovered log at the start of the next run. */
   begin(contents: LogContents): void {
-    const { trimMark, tail, held } = contents;
+    const { trimMark, tail, byPosition } = contents;
     const last = this.#last;
     assert(tail >= last.tail, `no position is given twice: tail=${tail}, was ${last.tail}`);
     assert(trimMark <= last.trimMark, `no client has trimmed so much: ${trimMark}`);
@@ -103,25 +103,26 @@ export class DurabilityChecker {
     this.#checkSummary(contents);
     // A trim reaches the disk first, and the trimming client may die before any other client sees it.
     const isGone = (position: Position): boolean =>
-      position < trimMark || (held.get(position) === 'trimmed' && this.#trimming.has(position));
+      position < trimMark ||
+      (byPosition.get(position) === 'trimmed' && this.#trimming.has(position));
     for (const [position, acknowledged] of this.#acknowledged) {
-      const found = held.get(position);
+      const found = byPosition.get(position);
       assert(
         isGone(position) || found === acknowledged,
         `acknowledged entries survive: position=${position}, ${acknowledged}, ${found}`,
       );
     }
     for (const position of this.#trimmed) {
-      const isTrimmed = position < trimMark || held.get(position) === 'trimmed';
+      const isTrimmed = position < trimMark || byPosition.get(position) === 'trimmed';
       assert(
         isTrimmed,
-        `a trimmed entry does not come back: position=${position}, ${held.get(position)}`,
+        `a trimmed entry does not come back: position=${position}, ${byPosition.get(position)}`,
       );
     }
-    for (const [position, seen] of last.held) {
-      if (isGone(position) || !isEntry(seen) || held.get(position) === seen) continue;
+    for (const [position, seen] of last.byPosition) {
+      if (isGone(position) || !isEntry(seen) || byPosition.get(position) === seen) continue;
       assert(
-        !isEntry(held.get(position)),
+        !isEntry(byPosition.get(position)),
         `a position has one entry: position=${position}, ${seen}`,
       );
       assert(!this.#isWhole, `a log that was closed has all entries: position=${position}`);
@@ -131,8 +132,8 @@ export class DurabilityChecker {
     this.#place(contents);
   }
 
-  #place({ held }: LogContents): void {
-    for (const [position, entry] of held) {
+  #place({ byPosition }: LogContents): void {
+    for (const [position, entry] of byPosition) {
       if (!isEntry(entry)) continue;
       const before = this.#placed.get(entry) ?? position;
       assert(before === position, `an entry is at one position: ${entry}: ${before}, ${position}`);
@@ -141,21 +142,21 @@ export class DurabilityChecker {
   }
 
   /** Checks that a recovered summary entry covers the trimmed prefix. */
-  #checkSummary({ trimMark, held }: LogContents): void {
+  #checkSummary({ trimMark, byPosition }: LogContents): void {
     if (trimMark === 0) return;
     let most = 0;
-    const visit = (entry: Held): void => {
+    const visit = (entry: Content): void => {
       most = Math.max(most, Number(SUMMARY.exec(entry)?.[1] ?? 0));
     };
-    for (const entry of held.values()) visit(entry);
+    for (const entry of byPosition.values()) visit(entry);
     // A summary that was later trimmed individually also counts.
     for (const [position, summary] of this.#summaries) {
-      if (held.get(position) === 'trimmed') visit(`:${summary}`);
+      if (byPosition.get(position) === 'trimmed') visit(`:${summary}`);
     }
     assert(most >= trimMark, `the replacement of a trimmed prefix survives: ${most}, ${trimMark}`);
   }
 }
 
-function isEntry(held: Held | undefined): boolean {
-  return held?.includes(':') === true;
+function isEntry(content: Content | undefined): boolean {
+  return content?.includes(':') === true;
 }

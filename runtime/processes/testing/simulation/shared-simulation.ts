@@ -8,7 +8,7 @@ import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { Flight } from '../../../../shared-memory/flight.ts';
 import { DEFAULT_TIMES } from '../../../log/client-options.ts';
-import { clientOn } from '../../../log/thread-client.ts';
+import { clientOn } from '../../../log/log-client.ts';
 import { type GivenSizes, smallLog } from '../../../simulation/small-log.ts';
 import { beginAppends } from '../../../store/begin-appends.ts';
 import { fillFrom } from '../../../store/disk-store.ts';
