@@ -2,7 +2,7 @@
 
 import { DEFAULT_TIMES } from '../../runtime/log/client-options.ts';
 import { streamHeaderWords } from '../../shared-memory/entry-layout.ts';
-import { allocateSequencer } from '../../shared-memory/sequencer-sizes.ts';
+import { allocateSequencer } from '../../shared-memory/sequencer-memory.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
 import {

@@ -1,7 +1,7 @@
 /** The runtime's side of one view that implements the hooks in table-state.ts. */
 
 import { unknownFormat } from '../../../common/unknown-format.ts';
-import { noteSharedGarbage } from '../../../shared-memory/shared-garbage.ts';
+import { noteSharedGarbage } from '../../../shared-memory/shared-table.ts';
 import type { LogReference } from '../records/log-reference.ts';
 import type { EncodedBytes } from '../values/value-format.ts';
 import type { Section } from './checkpoint-index.ts';

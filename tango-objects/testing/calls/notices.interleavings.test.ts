@@ -4,13 +4,14 @@
  * further position may be granted. `CASE=` selects tests by name. The matching mutants are in
  * notice-mutants.ts.
  */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
 import { DISK_FULL } from '../../../actors/sequencer.ts';
 import { DEFAULT_TIMES } from '../../../runtime/log/client-options.ts';
+import { clientOn } from '../../../runtime/log/log-client.ts';
 import { OpenState } from '../../../runtime/log/open-state.ts';
-import { clientOn } from '../../../runtime/log/thread-client.ts';
 import { FastPath, type FastPathContext } from '../../../runtime/objects/changes/fast-path.ts';
 import { ANY_STREAM, Priority } from '../../../runtime/objects/playback/priority.ts';
 import { OwnSession } from '../../../runtime/objects/sessions/own-session.ts';

@@ -15,8 +15,7 @@ import {
   type Update,
 } from '../../../runtime/objects/records/record.ts';
 import { encodeKey } from '../../../runtime/objects/values/object-key.ts';
-import type { Outcome } from '../../../runtime/simulation/operation.ts';
-import type { SimulatedLog } from '../../../runtime/simulation/simulated-log.ts';
+import type { Outcome, SimulatedLog } from '../../../runtime/simulation/simulated-log.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { ListOperation, Transaction } from '../checkers/list-transaction.ts';
 import { type Appended, appendTo, type ListView } from './list-view.ts';

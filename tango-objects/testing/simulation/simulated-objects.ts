@@ -15,10 +15,10 @@ import { applyProjectionChange } from '../../../runtime/recovery/projection-chan
 import { repair } from '../../../runtime/recovery/repair.ts';
 import { restore } from '../../../runtime/recovery/restore.ts';
 import type { MidStepStalls, Slowness } from '../../../runtime/simulation/hosted-actor.ts';
-import type { Outcome } from '../../../runtime/simulation/operation.ts';
 import { Chaos, type ChaosPlan, drawChaos } from '../../../runtime/simulation/simulated-chaos.ts';
 import { Invariants } from '../../../runtime/simulation/simulated-invariants.ts';
 import {
+  type Outcome,
   SEQUENCER,
   SimulatedLog,
   type SimulatedLogOptions,
