@@ -94,8 +94,8 @@ test_package() {
     TANGOLOG_BUN=/tmp/bun/node_modules/.bin/bun run_tests dist/tools/package/{bun,package}.test.js
 }
 
-# The scripts of the moving guides, against the real stores. Nothing is measured here, and SQLite compiles much
-# faster without optimization.
+# The scripts of the moving guides, against the real stores. Nothing is measured here, and SQLite compiles
+# much faster without optimization.
 test_guides() {
   local redis=/tmp/redis/bin/redis-server
   { [ -x "$redis" ] || conda_install /tmp/redis redis-server; } &&

@@ -12,7 +12,7 @@ const SKIPPED_FOLDERS: ReadonlySet<string> = new Set(['node_modules', 'fixtures'
 const SLOW = [
   /\/(?:examples|cli\/store-tools|tools\/(?:docs\/api|package|released|systems|test-runner))\//,
   /\/bench\/(?:experiments|papers|stores|workloads)\//,
-  /\/(?:tangolog|sweep|open-report|write-report|existing-store)\.test\./,
+  /\/(?:tangolog|sweep|write-report|existing-store)\.test\./,
   /\/adapters\/testing\/(?:cluster|load|writes)\.test\./,
   /\/(?:actor-system|actor-exit|append-many|append-many-faults|leaks|node-settings)\.test\./,
   /\/(?:etcd-\w+|shrinking|store-copy|store-faults)\.test\./,
@@ -29,7 +29,7 @@ const SLOW = [
  * no test in these files may depend on an earlier test.
  */
 const SAMPLED = [
-  /\/(?:tangolog|released|log-workloads|workloads\/objects)\.test\./,
+  /\/(?:tangolog|released|log-workloads|object-workloads)\.test\./,
   /\/store-tools\/(?:formats|import-store|limits|released-store|round-trip|store-commands)\.test\./,
   /\/testing\/cluster\/(?:cluster|formats|limits|move-faults)\.test\./,
   /\/disk\/(?:closing|durable-results|full-disk|refused-open|window)\.test\./,
