@@ -2,6 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import { firstSessionOf } from '../../runtime/objects/sessions/own-session.ts';
+import { SEED } from '../../shared-memory/testing/amounts.ts';
 import { describeJobs } from './job-change.ts';
 import type { JobEntry } from './job-entry.ts';
 import {
@@ -233,8 +234,6 @@ table('a checkpoint contains the whole state, and later changes do not affect it
   }
   assert.equal([...frozen], states);
 });
-
-const SEED = Number(process.env.SEED ?? 1);
 
 table(
   `thousands of jobs stay in order, and speculative changes are fully undone, SEED=${SEED}`,

@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
+import { SEED } from '../../shared-memory/testing/amounts.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
 import {
   abandonOperation,
@@ -273,7 +274,7 @@ test('keepMs exempts a failed job from the limit on failed jobs, until it has pa
 });
 
 test('a take finds the same job in groups with schedules as a search of all jobs', () => {
-  const random = new Random(Number(process.env.SEED ?? 1));
+  const random = new Random(SEED);
   const jobs = new Jobs();
   for (let now = 0; now < 1500; now++) {
     const [waiting, running] = [[...jobs.list('waiting')], [...jobs.list('running')]];

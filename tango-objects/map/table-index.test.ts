@@ -7,7 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import { amount } from '../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
 import { compareKeys, normalizeKey } from '../collections/key-order.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
@@ -27,7 +27,6 @@ import { hashOf } from './table-index-rows.ts';
 import { mapCursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
 
 const tableIndex = suite('table index');
-const SEED = Number(process.env.SEED ?? 1);
 const RUNS = amount('RUNS', { short: 3, long: 18 });
 const STEPS = 600;
 const TIMES = 100;

@@ -4,7 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import { amount } from '../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
@@ -12,7 +12,6 @@ import { RangeCursor } from './range-cursor.ts';
 import { type Cursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
 
 const versioned = suite('versioned entries');
-const SEED = Number(process.env.SEED ?? 1);
 const RUNS = amount('RUNS', { short: 3, long: 30 });
 const STEPS = 5000;
 const TIMES = 100;
