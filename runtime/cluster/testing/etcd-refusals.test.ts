@@ -10,7 +10,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
-import { errorOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { errorOf, temporaryDirectory, thrownBy } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { Status } from '../etcd/etcd-failure.ts';
@@ -217,8 +217,7 @@ test('appends fail at the etcd quota and resume once space is freed', async () =
   });
   await appendText(log, 'before');
   // Another client fills etcd here. The log's own history could do the same.
-  const filled = await errorOf(fill(operator));
-  assert.match(filled.message, /database space exceeded/);
+  assert.match(String(await thrownBy(fill(operator))), /database space exceeded/);
   const why = /compact it, defragment it, then disarm the alarm/;
   for (const call of [() => appendText(log, 'refused'), () => log.trim(6)]) {
     const { code, message } = await errorOf(call());
