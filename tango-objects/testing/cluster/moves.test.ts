@@ -1,11 +1,8 @@
 /** Tests edge cases of migrating a log to a cluster. A migration that fails must change nothing. */
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Worker } from 'node:worker_threads';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
@@ -14,13 +11,25 @@ import type { MigrateOptions } from '../../../runtime/options/call-options.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { processOf } from '../../../shared-memory/process-table.ts';
 import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf, viewsOf } from '../support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 
-const moves = suite('moves to a cluster');
+const logs = new OpenedLogs();
+const moves = logs.suite('moves to a cluster');
+let cluster: EtcdCluster | undefined;
+let prefixes = 0;
+
+moves.after(() => cluster?.stop());
+
+/** Returns the options for a new prefix in an etcd that all tests share. */
+async function newPrefix() {
+  cluster ??= await EtcdCluster.start();
+  return { endpoints: cluster.endpoints, prefix: `p${++prefixes}` };
+}
 
 /** The index of the word that holds the highest process number seen alive (see process-table.ts). */
 const HIGHEST = 3;
@@ -72,33 +81,28 @@ inLongRun(moves)(
 inLongRun(moves)(
   'closes the store if the cluster is unreachable, so that it can be reopened',
   async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-    const directory = join(folder, 'store');
+    const { directory } = logs;
     await (await open({ ...SMALL, directory })).close();
     const etcd = { endpoints: [await unusedAddress()], prefix: 'p', timeoutMs: 100 };
     for (let i = 0; i < 2; i++) {
       assert.is(await codeOf(() => open({ directory, etcd })), 'ERR_CLUSTER');
     }
     await (await open({ directory })).close();
-    rmSync(folder, { recursive: true });
   },
 );
 
 const inEtcd = onlyIf(ETCD_VERSION !== undefined, moves);
 
 inLongRun(inEtcd)('the signal passed to open() does not affect a later migration', async () => {
-  const etcd = await EtcdCluster.start();
   const opening = new AbortController();
   const tango = await open({ ...SMALL, signal: opening.signal });
   opening.abort();
-  const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
+  const moved = await tango.migrate({ etcd: await newPrefix() });
   await moved.close();
-  await etcd.stop();
 });
 
 inLongRun(inEtcd)('other processes open a log that has grown with its full capacity', async () => {
-  const cluster = await EtcdCluster.start();
-  const etcd = { endpoints: cluster.endpoints, prefix: 'p' };
+  const etcd = await newPrefix();
   const logBytes = 2 ** 20;
   const tango = await open({ ...SMALL, logBytes, compaction: false });
   await tango.log.reconfigure({ add: 2 });
@@ -109,11 +113,9 @@ inLongRun(inEtcd)('other processes open a log that has grown with its full capac
   assert.is(await other.log.append(new Uint8Array(1)), 300);
   assert.is(await codeOf(() => other.log.reconfigure({ add: 2 })), 'ERR_UNSUPPORTED');
   await Promise.all([moved.close(), other.close()]);
-  await cluster.stop();
 });
 
 inLongRun(inEtcd)('a migration that a trim overtakes fails and can be retried', async () => {
-  const cluster = await EtcdCluster.start();
   const trims = {
     'a prefix that is not copied yet': ({ log }: Tango) => log.trimPrefixSync(log.tailSync() - 1),
     'an entry that is copied already': ({ log }: Tango) => log.trimSync(3),
@@ -133,83 +135,65 @@ inLongRun(inEtcd)('a migration that a trim overtakes fails and can be retried', 
       }
       hold(position);
     };
-    const etcd = { endpoints: cluster.endpoints, prefix: what.replaceAll(' ', '-') };
+    const etcd = await newPrefix();
     assert.is(await codeOf(() => tango.migrate({ etcd })), 'ERR_TRIMMED', what);
     await using moved = await tango.migrate({ etcd });
     assert.is.not(moved.log.readSync(3).kind, 'data', what);
     assert.is(moved.log.readSync(599).kind, 'data', what);
   }
-  await cluster.stop();
 });
 
 inEtcd('no thread can append to a migrated log, even after its owner has exited', async () => {
-  const etcd = await EtcdCluster.start();
   const tango = await open(SMALL);
   const { sequencer } = new LogMemory(tango.handle.buffers);
-  const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
+  const moved = await tango.migrate({ etcd: await newPrefix() });
   assert.not(sequencer.breakLock(sequencer.lockOwner()));
   await moved.close();
-  await etcd.stop();
 });
 
 inLongRun(inEtcd)(
   'a thread that appends continuously during a migration loses nothing',
   async () => {
-    const etcd = await EtcdCluster.start();
     const tango = await open({ actorThreads: 1, logBytes: 2 ** 25 });
-    const program = `
-      const { parentPort, workerData } = require('node:worker_threads');
-      import(workerData.url).then(async ({ attach }) => {
-        const { log } = await attach(workerData.handle);
-        let told = log.appendSync(new Uint8Array(1));
-        parentPort.postMessage(told);
-        try {
-          for (;;) told = log.appendSync(new Uint8Array(1));
-        } catch ({ code }) {
-          parentPort.postMessage({ told, code });
-        }
+    const peer = await logs.attachThread(tango);
+    const ended = peer.run(async ({ tango: { log }, report, codeOf }) => {
+      let last = log.appendSync(new Uint8Array(1));
+      report();
+      const code = await codeOf(() => {
+        for (;;) last = log.appendSync(new Uint8Array(1));
       });
-    `;
-    const url = new URL('../../tango.js', import.meta.url).href;
-    const worker = new Worker(program, { eval: true, workerData: { url, handle: tango.handle } });
-    await once(worker, 'message');
-    const ended = once(worker, 'message');
-    const moved = await tango.migrate({ etcd: { endpoints: etcd.endpoints, prefix: 'p' } });
-    const [{ told, code }] = await within(30_000, 'the exit of the thread', ended);
+      return { last, code };
+    });
+    await peer.reported();
+    const moved = logs.add(await tango.migrate({ etcd: await newPrefix() }));
+    const { last, code } = await ended;
     assert.is(code, 'ERR_CLOSED');
-    assert.is((await moved.log.read(told)).kind, 'data');
-    await Promise.all([moved.close(), worker.terminate()]);
-    await etcd.stop();
+    assert.is((await moved.log.read(last)).kind, 'data');
   },
 );
 
 inLongRun(inEtcd)('a store can migrate to only one prefix', async () => {
-  const etcd = await EtcdCluster.start();
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-  const directory = join(folder, 'store');
-  const at = (prefix: string) => ({ endpoints: etcd.endpoints, prefix });
+  const { directory } = logs;
+  const etcd = await newPrefix();
   await (await open({ ...SMALL, directory })).close();
-  await (await open({ ...SMALL, directory, etcd: at('a') })).close();
+  await (await open({ ...SMALL, directory, etcd })).close();
   const mark = join(directory, 'moved-to-etcd.json');
   const { isOver, ...move } = JSON.parse(readFileSync(mark, 'utf8'));
   assert.is(isOver, true);
   // Test a completed migration, and one whose process died before recording the completion.
   for (const one of [{ ...move, isOver }, move]) {
     writeFileSync(mark, JSON.stringify(one));
-    const code = await codeOf(() => open({ ...SMALL, directory, etcd: at('b') }));
+    const code = await codeOf(open({ ...SMALL, directory, etcd: await newPrefix() }));
     assert.is(code, 'ERR_INVALID_ARGUMENT');
   }
-  await (await open({ ...SMALL, directory, etcd: at('a') })).close();
-  await etcd.stop();
-  rmSync(folder, { recursive: true });
+  await (await open({ ...SMALL, directory, etcd })).close();
 });
 
 inLongRun(inEtcd)(
   'a backup does not reuse the number of a process that was never seen alive',
   async () => {
-    const etcd = await EtcdCluster.start();
-    const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-    const options = { ...SMALL, etcd: { endpoints: etcd.endpoints, prefix: 'p' } };
+    const folder = temporaryDirectory();
+    const options = { ...SMALL, etcd: await newPrefix() };
     const one = await open(options);
     const other = await open(options);
     const theirs = await writerOf(other);
@@ -221,26 +205,19 @@ inLongRun(inEtcd)(
     const copy = await open({ directory: folder });
     assert.is.not(processOf(await writerOf(copy)), processOf(theirs));
     await Promise.all([one.close(), other.close(), copy.close()]);
-    await etcd.stop();
-    rmSync(folder, { recursive: true });
   },
 );
 
 inLongRun(inEtcd)('a lock held in a backup is not attributed to a new process', async () => {
-  const etcd = await EtcdCluster.start();
-  const folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
-  const directory = join(folder, 'store');
-  const at = (prefix: string) => ({ endpoints: etcd.endpoints, prefix });
-  const lost = await open({ ...SMALL, etcd: at('lost') });
+  const { directory } = logs;
+  const lost = await open({ ...SMALL, etcd: await newPrefix() });
   await (await lost.lock('held')).acquire();
   await lost.backup(directory);
-  const next = await open({ ...SMALL, directory, etcd: at('next') });
+  const next = await open({ ...SMALL, directory, etcd: await newPrefix() });
   // Start a session in this thread. The previous session with the same number has ended.
   await within(10_000, 'any lock', (await next.lock('other')).acquire());
   await within(10_000, 'the lock', (await next.lock('held')).acquire());
   await Promise.all([lost.close(), next.close()]);
-  await etcd.stop();
-  rmSync(folder, { recursive: true });
 });
 
 moves.run();

@@ -1,8 +1,6 @@
 /** Tests the migration of a store that processes share, and copies of a log that other processes write. */
-import { type ChildProcess, spawn } from 'node:child_process';
+
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
@@ -13,19 +11,20 @@ import type { DataEntry } from '../../../runtime/log/log-entry.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { processOf } from '../../../shared-memory/process-table.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { codeOf, OpenedLogs } from '../support/opened-logs.ts';
+import { Peer } from '../processes/peer.ts';
+import { idlePolls } from '../support/call-counts.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
 
 const SMALL: OpenOptions = { logBytes: 4 * 2 ** 20, actorThreads: 1 };
 const WAIT_MS = 60_000;
 /** Strings that occur only in the first and in the last etcd request of a migration. */
 const [FIRST_STEP, LAST_STEP] = ['/copy', '"format"'];
-const INCREMENT = "await (await tango.counter('n')).add(1);";
 
 const moves = etcdSuite('moves of a shared store');
 const logs = new OpenedLogs(SMALL);
-const children: ChildProcess[] = [];
 const proxies: { close(): Promise<void> }[] = [];
 let cluster: EtcdCluster;
 let folder: string;
@@ -39,49 +38,25 @@ function test(name: string, body: () => Promise<void>): void {
 
 moves.before(async () => {
   cluster = await EtcdCluster.start();
-  folder = mkdtempSync(join(tmpdir(), 'tangolog-move-'));
+  folder = temporaryDirectory();
 });
 moves.before.each(() => {
   etcd = { endpoints: cluster.endpoints, prefix: `move${++cases}` };
   shared = { ...SMALL, directory: join(folder, etcd.prefix), processes: true };
 });
 moves.after.each(async () => {
-  await Promise.all(children.splice(0).map(kill));
   await logs.close();
   for (const proxy of proxies.splice(0)) await proxy.close();
 });
 moves.after(async () => {
   await cluster.stop();
-  rmSync(folder, { recursive: true });
 });
 
-/** Starts a process that opens a log as `tango`, runs `code`, prints a line, and stays alive. */
-function start(options: OpenOptions, code: string): ChildProcess {
-  const program = `
-    import { open } from ${JSON.stringify(new URL('../../tango.js', import.meta.url))};
-    const tango = await open(${JSON.stringify(options)});
-    ${code}
-    console.log('done');
-    process.stdin.resume();
-  `;
-  const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  });
-  children.push(child);
-  return child;
-}
-
-/** Like start(), and resolves once the process has run `code`. */
-function run(options: OpenOptions, code: string): Promise<ChildProcess> {
-  const child = start(options, code);
-  return new Promise((resolve, reject) => {
-    child.stdout?.once('data', () => resolve(child));
-    child.once('exit', () => reject(new Error('the process has failed')));
-  });
-}
-
-async function kill(child: ChildProcess): Promise<void> {
-  if (child.kill('SIGKILL')) await once(child, 'exit');
+/** Starts a process that opens a log, increments the counter, and stays alive. */
+async function incrementInPeer(options: OpenOptions): Promise<Peer> {
+  const peer = await logs.addPeer(Peer.inProcess()).open(options);
+  await peer.run(async ({ tango }) => (await tango.counter('n')).add(1));
+  return peer;
 }
 
 /** Returns etcd options whose connection breaks at a request, and a promise for that moment. */
@@ -108,14 +83,15 @@ async function assertLocked(call: Promise<unknown>, text: RegExp): Promise<void>
 
 test('migrates only once the other process is gone, and releases what that process held', async () => {
   const tango = await logs.openWithThreads(shared);
-  const other = await run(shared, `${INCREMENT} await (await tango.lock('held')).acquire();`);
+  const other = await incrementInPeer(shared);
+  await other.run(async ({ tango }) => void (await (await tango.lock('held')).acquire()));
   const named = new RegExp(`other processes have it open: .* pid=${other.pid}; stop those`);
   await assertLocked(tango.migrate({ etcd }), named);
   await assertLocked(open({ ...shared, etcd }), new RegExp(`pid=${process.pid},${other.pid};`));
   await (await tango.counter('n')).add(1);
   const later = await open(shared);
   await (await later.counter('n')).add(1);
-  await Promise.all([later.close(), kill(other)]);
+  await Promise.all([later.close(), other.kill()]);
 
   const moved = logs.add(await tango.migrate({ etcd }));
   assert.is(await countIn(moved), 3);
@@ -131,7 +107,7 @@ inLongRun(test)('several processes that start together migrate a closed store on
   const first = await open(shared);
   await (await first.counter('n')).add(1);
   await first.close();
-  await Promise.all([1, 2, 3].map(() => run({ ...shared, etcd }, INCREMENT)));
+  await Promise.all([1, 2, 3].map(() => incrementInPeer({ ...shared, etcd })));
   assert.is(await countIn(await logs.openWithThreads({ ...shared, etcd })), 4);
   assert.is(await codeOf(() => open(shared)), 'ERR_UNSUPPORTED');
 });
@@ -150,7 +126,7 @@ inLongRun(test)(
     );
     assert.match(await outcome, /^ERR_(TIMEOUT|CLUSTER)$/);
     await (await tango.counter('n')).add(1);
-    await run(shared, INCREMENT);
+    await incrementInPeer(shared);
     assert.is(await countIn(tango), 2);
   },
 );
@@ -178,12 +154,10 @@ for (const [when, at, arrives, code] of [
 ] as const) {
   inLongRun(test)(`survives the death of the migrating process ${when}`, async () => {
     const { broken, to } = await breakingAt(at, arrives);
-    const child = start(
-      shared,
-      `${INCREMENT} await tango.migrate(${JSON.stringify({ etcd: to })});`,
-    );
+    const peer = await incrementInPeer(shared);
+    peer.start(({ tango }, etcd) => tango.migrate({ etcd }), to);
     await broken;
-    await kill(child);
+    await peer.kill();
     assert.is(await codeOf(async () => (await open(shared)).close()), code);
     const opening = [1, 2].map(() => logs.openWithThreads({ ...shared, etcd }));
     for (const tango of await Promise.all(opening)) assert.is(await countIn(tango), 1);
@@ -215,6 +189,7 @@ inLongRun(test)(
     proxies.push(proxy);
     const behind = await logs.openWithThreads({ etcd: { ...etcd, endpoints: [proxy.url] } });
     const map = await (await logs.openWithThreads({ etcd })).map('m');
+    await behind.counter('opened');
     proxy.cut();
     await map.set('key', 'acknowledged');
     const directory = join(folder, 'backup');
@@ -225,7 +200,7 @@ inLongRun(test)(
     };
     const copies = Promise.all([exported(), behind.backup(directory)]);
     // A copy that does not wait for etcd is complete by then.
-    await Promise.race([copies, sleep(300)]);
+    await Promise.race([copies, idlePolls(behind, 3)]);
     proxy.restore();
     assert.match((await copies)[0], 'acknowledged');
     const copy = await logs.openWithThreads({ directory });
