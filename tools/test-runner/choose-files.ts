@@ -14,13 +14,13 @@ const SLOW = [
   /\/bench\/(?:experiments|papers|stores|workloads)\//,
   /\/(?:tangolog|sweep|write-report|existing-store)\.test\./,
   /\/adapters\/testing\/(?:cluster|load|writes)\.test\./,
-  /\/(?:actor-system|actor-exit|append-many|append-many-faults|leaks|node-settings)\.test\./,
+  /\/(?:actor-system|actor-exit|append-many|append-many-faults|attach|leaks|node-settings)\.test\./,
   /\/(?:etcd-\w+|shrinking|store-copy|store-faults)\.test\./,
-  /\/tango-objects\/testing\/(?:cluster|low-threshold|process-kills|stress)\//,
-  /\/tango-objects\/testing\/(?:disk\/(?!commit-objects)|processes\/(?!opening))/,
+  /\/tango-objects\/testing\/(?:cluster|low-threshold|pool|process-kills|processes|stress)\//,
+  /\/tango-objects\/testing\/disk\/(?!commit-objects)/,
   /\/(?:fair-shares|fake-timers|fast-path|reading-costs|contract-cases|versions)\.test\./,
   /\/(?:following|large-states|shared-tables|size-limit|indexed-tables|overlay)\.test\./,
-  /\/(?:history-bytes|trimmed-backups|metrics|process-list|ending-owner|pool-deaths)\.test\./,
+  /\/(?:history-bytes|trimmed-backups|metrics|process-list|ending-owner)\.test\./,
   /\/testing\/jobs\/jobs(?:-faults|-shutdown)?\.test\./,
 ];
 
@@ -29,7 +29,7 @@ const SLOW = [
  * no test in these files may depend on an earlier test.
  */
 const SAMPLED = [
-  /\/(?:tangolog|released|log-workloads|object-workloads)\.test\./,
+  /\/(?:tangolog|released|contract\/contracts|log-workloads|object-workloads)\.test\./,
   /\/store-tools\/(?:formats|import-store|limits|released-store|round-trip|store-commands)\.test\./,
   /\/testing\/cluster\/(?:cluster|formats|limits|move-faults)\.test\./,
   /\/disk\/(?:closing|durable-results|full-disk|refused-open|window)\.test\./,
