@@ -97,7 +97,7 @@ packed('contains every imported file, and no tests', () => {
   const known = new Set(files);
   const missing: string[] = [];
   for (const path of files.filter((one) => /\.c?js$/.test(one))) {
-    for (const { specifier } of importsOf(readFileSync(join(installed, path), 'utf8'))) {
+    for (const specifier of importsOf(readFileSync(join(installed, path), 'utf8'))) {
       const target = posix.join(posix.dirname(path), specifier);
       const name = /^(?:node:)?((?:@[^/]+\/)?[^/]*)/.exec(specifier)?.[1] ?? '';
       const isPeer = path.startsWith('dist/adapters/') && name in peerDependenciesMeta;

@@ -1,0 +1,130 @@
+/**
+ * The rules of STYLE.md that Biome cannot check. Each check returns its findings as `path:line: problem`.
+ * biome.jsonc has the rules for cycles, layers, `Atomics`, timers and sizes.
+ */
+import { posix } from 'node:path';
+import { importsOf, type SourceTree, withoutComments } from './source-tree.ts';
+
+/** A pattern that must not occur in the files whose paths match `paths`. */
+interface TextRule {
+  readonly paths: RegExp;
+  readonly pattern: RegExp;
+  readonly problem: string;
+  readonly skipsComments?: boolean;
+}
+
+const TEXT_RULES: readonly TextRule[] = [
+  { paths: /\.ts$/, pattern: /^.{111}/gm, problem: 'The line is longer than 110 columns.' },
+  {
+    paths: /^(?!tools\/tidy\/).*\.ts$/,
+    pattern: /\b(?:TODO|FIXME|XXX)\b|\.only\(/g,
+    problem: 'Finish the work, and remove the marker.',
+  },
+  {
+    // The excluded files have released texts or result names, which cannot be reworded.
+    paths:
+      /^(?!tools\/released\/|bench\/experiments\/(?:faults\/waits|objects\/dashboard|smoke)\.)/,
+    pattern: /(?<!")\b(?:(?:no|any|some|every)body|who(?:ever)|those[\s*/]+who|who[\s*/]+asks)\b/gi,
+    problem: 'Name the thread, process or caller that is meant.',
+  },
+  {
+    // Terminating a thread just as such a module starts crashes the process (V8 11.3 in Node 20: `Check
+    // failed: (location_) != nullptr` in ExecuteAsyncModule). The test runner's workers are processes.
+    paths: /^(?!tools\/test-runner\/).*-worker\.ts$/,
+    pattern: /^(?!async |export async )(?=\S).*\bawait\b/gm,
+    problem: "A worker's entry point must not have a top-level await. Call an async function.",
+    skipsComments: true,
+  },
+];
+
+// `new Date(time)` does not read the clock, and a method named setTimeout is not the global timer.
+const CLOCK = /\b(?:Date\.now|performance\.now|new Date\b(?!\([^)]))/;
+const TIMER = /(?<![\w.#])set(?:Timeout|Interval|Immediate)\b/;
+const AMBIENT_EFFECTS: TextRule = {
+  paths:
+    /^(?!.*(?:\.test\.|-worker\.|\/testing\/))(?:shared-memory|actors|runtime|tango-objects)\/.*\.ts$/,
+  pattern: new RegExp(`${CLOCK.source}|${TIMER.source}|Math\\.random|from 'node:fs`, 'g'),
+  problem: 'Use the clock, timers, randomness or storage that is passed to the constructor.',
+  skipsComments: true,
+};
+
+const RULES_PAGE = 'docs/internals/protocol.md';
+const LINK = /\]\((?![a-z]+:)([^)#\s]*\.md|)(?:#([^)\s]+))?\)/g;
+const HEADING = /^#+ (.+)$/gm;
+/** The files that are in use although no source file imports them. */
+const ENTRY_POINT =
+  /^examples\/|(?:^index|\/tangolog|\/join|\/run-tests|\.test|\.bench|-worker)\.ts$/;
+
+export function checkText(tree: SourceTree): string[] {
+  return TEXT_RULES.flatMap((rule) => applyRule(tree, rule));
+}
+
+/** Checks that library code has its effects injected, except in the `allowed` files, which must exist. */
+export function checkAmbientEffects(tree: SourceTree, allowed: ReadonlySet<string>): string[] {
+  const missing = [...allowed].filter((path) => !tree.has(path));
+  return [
+    ...applyRule(new Map([...tree].filter(([path]) => !allowed.has(path))), AMBIENT_EFFECTS),
+    ...missing.map((path) => `${path}:1: The file does not exist. Remove it from the exceptions.`),
+  ];
+}
+
+/** Checks that every link to a page, and every rule cited as in `protocol.md#token, #trim`, exists. */
+export function* checkLinks(tree: SourceTree): Iterable<string> {
+  const rules = anchorsOf(tree.get(RULES_PAGE) ?? '');
+  for (const [path, text] of tree) {
+    if (path.endsWith('.md')) {
+      for (const { 0: link, 1: to, 2: anchor, index } of text.matchAll(LINK)) {
+        const page = tree.get(to === '' ? path : posix.join(posix.dirname(path), to));
+        if (page === undefined || (anchor !== undefined && !anchorsOf(page).has(anchor)))
+          yield `${path}:${lineAt(text, index)}: The link ${link.slice(1)} is broken.`;
+      }
+    } else if (!path.startsWith('tools/tidy/')) {
+      for (const { 1: cited, index } of text.matchAll(/\bprotocol\.md#([\w-]+(?:, #[\w-]+)*)/g)) {
+        for (const rule of cited.split(', #').filter((one) => !rules.has(one)))
+          yield `${path}:${lineAt(text, index)}: ${RULES_PAGE} has no rule ${rule}.`;
+      }
+    }
+  }
+}
+
+/** Finds the files that no entry point reaches through imports, and top-level folders without a README. */
+export function checkFiles(tree: SourceTree): string[] {
+  const sources = [...tree.keys()].filter((path) => path.endsWith('.ts'));
+  const reached = new Set(sources.filter((path) => ENTRY_POINT.test(path)));
+  for (const path of reached) {
+    for (const specifier of importsOf(tree.get(path) ?? ''))
+      reached.add(posix.join(posix.dirname(path), specifier));
+  }
+  const nested = sources.filter((path) => path.includes('/'));
+  const readmes = new Set(nested.map((path) => `${path.split('/')[0]}/README.md`));
+  return [
+    ...sources.filter((path) => !reached.has(path)).map((path) => `${path}:1: The file is unused.`),
+    ...[...readmes]
+      .filter((path) => !tree.has(path))
+      .map((path) => `${path}:1: The file is missing.`),
+  ];
+}
+
+function applyRule(tree: SourceTree, rule: TextRule): string[] {
+  return [...tree].flatMap(([path, whole]) => {
+    if (!rule.paths.test(path)) return [];
+    const text = rule.skipsComments ? withoutComments(whole) : whole;
+    const matches = [...text.matchAll(rule.pattern)];
+    return matches.map(({ index }) => `${path}:${lineAt(text, index)}: ${rule.problem}`);
+  });
+}
+
+function lineAt(text: string, index: number): number {
+  return text.slice(0, index).split('\n').length;
+}
+
+/** Returns the anchors of a page's headings, as GitHub generates them. */
+function anchorsOf(page: string): Set<string> {
+  const headings = Array.from(page.matchAll(HEADING), ([, heading]) => heading);
+  return new Set(
+    headings.map((heading) => {
+      const text = heading.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').toLowerCase();
+      return text.replace(/[^\p{L}\p{N}_ -]/gu, '').replaceAll(' ', '-');
+    }),
+  );
+}
