@@ -20,8 +20,7 @@ import {
   type Sweep,
   type SweepContext,
 } from '../sweep/sweep.ts';
-import type { CommonFlags } from '../sweep/sweep-command.ts';
-import { DEFAULT_TRIALS, type Point, QUICK_TRIALS } from '../sweep/trial.ts';
+import { type CommonFlags, DEFAULT_TRIALS, type Point, QUICK_TRIALS } from '../sweep/trial.ts';
 import { pointOf } from '../workloads/workload.ts';
 import { computeModel, firstAndLast, formatModel, modelCsv, planModel } from './model-results.ts';
 import type { PaperExperiment } from './paper-experiment.ts';

@@ -18,7 +18,7 @@ import { textTable } from '../../common/text/table.ts';
 import type { KnobDefinition, Workload } from '../workloads/workloads.ts';
 import { loadWorkloads, moduleUrlOf } from './load-workloads.ts';
 import type { SweepContext } from './sweep.ts';
-import { DEFAULT_TRIALS, type KnobValue, type Point, QUICK_TRIALS } from './trial.ts';
+import { type CommonFlags, DEFAULT_TRIALS, type KnobValue, type Point, QUICK_TRIALS } from './trial.ts';
 
 const SECONDS: Bounds = { min: 0.01, max: 3600 };
 const REPEATS: Bounds = { min: 1, max: 1000 };
@@ -118,15 +118,6 @@ function splitArguments(args: readonly string[]): { name?: string; flags: readon
     if (value === undefined && !SWITCHES.has(flag)) at++;
   }
   return names.length === 0 ? { flags } : { name: names[0], flags };
-}
-
-/** The options of a sweep and of a paper's experiment. See `addCommonOptions`. */
-export interface CommonFlags {
-  readonly seconds?: number;
-  readonly repeat?: number;
-  readonly out?: string;
-  readonly quick?: boolean;
-  readonly seed?: number;
 }
 
 interface WorkloadFlags extends CommonFlags {

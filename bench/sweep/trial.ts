@@ -76,3 +76,12 @@ export function knobValue({ workload, knobs }: Point, name: string): KnobValue |
 /** The default duration and number of trials per point, and their values with `--quick`. */
 export const DEFAULT_TRIALS = { seconds: 1, repeats: 5 } as const;
 export const QUICK_TRIALS = { seconds: 0.1, repeats: 1 } as const;
+
+/** The options of a sweep and of a paper's experiment. */
+export interface CommonFlags {
+  readonly seconds?: number;
+  readonly repeat?: number;
+  readonly out?: string;
+  readonly quick?: boolean;
+  readonly seed?: number;
+}

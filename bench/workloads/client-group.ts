@@ -7,7 +7,7 @@ import type { ClientHost } from './client-host.ts';
 import type { LoadAnswer, LoadRequest } from './client-worker.ts';
 import { type Counts, sumByName } from './evidence.ts';
 import { emptyTotals } from './load-record.ts';
-import type { TrialPlan } from './workload.ts';
+import type { TrialPlan } from './trial-plan.ts';
 
 /**
  * The default warm-up runs rounds until every client has completed `operations`. By then, V8 has optimized

@@ -5,7 +5,7 @@ import { MessagePort, Worker } from 'node:worker_threads';
 import type * as messages from './client-worker.ts';
 import { LoadRecord } from './load-record.ts';
 import { inTime } from './module-calls.ts';
-import type { TrialPlan } from './workload.ts';
+import type { TrialPlan } from './trial-plan.ts';
 
 const ENTRY = new URL(`./client-worker${extname(import.meta.url)}`, import.meta.url);
 const NOT_CLONEABLE = 'the result of setUp must be cloneable, so open objects in client';

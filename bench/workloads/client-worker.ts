@@ -11,7 +11,7 @@ import { type Counts, difference, statsOf } from './evidence.ts';
 import { isBlocking, paceOf, type RateShare, runLoad, ThreadTime } from './load.ts';
 import { LoadRecord, type RecordPlan, watchFailures } from './load-record.ts';
 import { explain, Resources } from './module-calls.ts';
-import type { TrialPlan } from './workload.ts';
+import type { TrialPlan } from './trial-plan.ts';
 
 export interface OpenRequest extends Pick<TrialPlan, 'url' | 'knobs'> {
   readonly index: number;

@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os';
 import type { Tango } from '../../index.ts';
 import type { Findings, Outcome } from '../define-workload.ts';
-import type { TrialPlan } from './workload.ts';
+import type { TrialPlan } from './trial-plan.ts';
 
 export type Counts = Readonly<Record<string, number>>;
 type Measured = Pick<Outcome<unknown>, 'succeeded' | 'counts' | 'stats'>;
