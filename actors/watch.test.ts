@@ -113,7 +113,7 @@ function watched(bench: Bench, thread: ThreadIndex, busy = false): Promise<Worke
 }
 
 function untilHeard({ heard }: Bench, connections: number): Promise<void> {
-  return until('the introductions', () => Atomics.load(heard, 0) >= connections);
+  return until('the introductions', () => heard[0] >= connections);
 }
 
 /** Waits until the monitor has handled the earlier events, by letting another thread come and go. */

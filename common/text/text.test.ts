@@ -1,7 +1,7 @@
 /** Tests how numbers, tables and the progress line are shown. */
+import { setTimeout } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { until } from '../../shared-memory/testing/within.ts';
 import { humanise, percent } from './numbers.ts';
 import { Progress } from './progress.ts';
 import { textTable } from './table.ts';
@@ -78,7 +78,8 @@ shown('the timer shows progress even if the task never reports', async () => {
     now: () => nowMs,
   });
   nowMs = 3000;
-  await until('the first line', () => written.length > 0).finally(() => progress.stop());
+  while (written.length === 0) await setTimeout(10);
+  progress.stop();
   assert.equal(written, ['3\n']);
 });
 

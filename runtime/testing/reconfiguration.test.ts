@@ -273,9 +273,9 @@ for (const link of LINKS) {
         await until('the split', () => tango.log.projection().ranges.length > 1);
       }
       assert.is(tango.log.tailSync() > last, true);
-      const after = await threadsAfterClose(tango);
+      await threadsAfterClose(tango);
       await settled(within(DEADLINE_MS, what, begun));
-      assert.ok(after <= threads, `threads: ${threads} before, ${after} after`);
+      await until('the exit of the threads', () => threadCount() <= threads);
     });
   }
 }
@@ -305,10 +305,13 @@ async function settled(promise: Promise<unknown>): Promise<void> {
   await promise.catch((error: unknown) => error);
 }
 
-/** Closes the log, waits for its threads to exit, and returns the process's thread count. */
+/** Closes the log, and returns the process's thread count. */
 async function threadsAfterClose(tango: Tango): Promise<number> {
   await within(CLOSE_MS_MAX, 'the close', tango.close());
-  await delay(50);
+  return threadCount();
+}
+
+function threadCount(): number {
   return readdirSync('/proc/self/task').length;
 }
 

@@ -43,7 +43,8 @@ function objectsPanel({ objects, used }: Survey, client: LogClient, showsData: b
         : formatText(name);
     return html`<tr><td><bdi>${title}</bdi> <small>${formatText(type)}</small></td>
 <td>${elements === undefined ? '–' : grouped(elements)}</td>
-<td>${bytes === 0 ? '–' : humanise(bytes, 'bytes')}</td><td>${changes === 0 ? '' : humanise(changes)}</td></tr>`;
+<td>${bytes === 0 ? '–' : humanise(bytes, 'bytes')}</td>
+<td>${changes === 0 ? '' : humanise(changes)}</td></tr>`;
   });
   const notes = [
     `The objects use ${humanise(used, 'bytes')} in total.`,
