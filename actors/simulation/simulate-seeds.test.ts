@@ -110,10 +110,7 @@ seeds('a failure names the seed, the command and the last steps', () => {
     ),
   );
   assert.match(message, 'relay: seed 17 fails: not linearizable');
-  assert.match(
-    message,
-    /repeat: SEED=17 node \S*actors\/simulation\/simulate-seeds\.test\.[jt]s$/,
-  );
+  assert.match(message, /repeat: SEED=17 node \S*actors\/simulation\/simulate-seeds\.test\.[jt]s$/);
   assert.match(message, /\d ms {2}sent +caller#2 -> echo#1 {2}SEQUENCER_NEXT operation=/);
   assert.match(message, /\d ms {2}delivered +echo#1 -> caller#2 {2}SEQUENCER_GRANTED operation=/);
 });

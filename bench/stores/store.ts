@@ -2,10 +2,11 @@
  * The interface between the benchmarks and a store. An adapter opens one object of a given kind, and
  * implements the calls that this kind needs with the store's fastest native operations.
  */
-import type { Distribution } from '../harness/random.ts';
+
 import type { MessagePort } from 'node:worker_threads';
 import type { TangoHandle } from '../../index.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
+import type { Distribution } from '../harness/random.ts';
 
 export const KINDS = [
   'map',

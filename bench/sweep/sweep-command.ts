@@ -18,7 +18,13 @@ import { textTable } from '../../common/text/table.ts';
 import type { KnobDefinition, Workload } from '../workloads/workloads.ts';
 import { loadWorkloads, moduleUrlOf } from './load-workloads.ts';
 import type { SweepContext } from './sweep.ts';
-import { type CommonFlags, DEFAULT_TRIALS, type KnobValue, type Point, QUICK_TRIALS } from './trial.ts';
+import {
+  type CommonFlags,
+  DEFAULT_TRIALS,
+  type KnobValue,
+  type Point,
+  QUICK_TRIALS,
+} from './trial.ts';
 
 const SECONDS: Bounds = { min: 0.01, max: 3600 };
 const REPEATS: Bounds = { min: 1, max: 1000 };

@@ -10,8 +10,8 @@ import { ClientHost } from './client-host.ts';
 import { difference, evidenceOf, statsOf, sumByName } from './evidence.ts';
 import { explain, inTime, Resources } from './module-calls.ts';
 import { TrialFolder } from './trial-log.ts';
-import { resultOf } from './trial-result.ts';
 import type { TrialPlan } from './trial-plan.ts';
+import { resultOf } from './trial-result.ts';
 
 /** The type that Linux reports for a memory file system. */
 const TMPFS_MAGIC = 0x0102_1994;

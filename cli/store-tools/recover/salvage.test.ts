@@ -127,6 +127,8 @@ kinds(
       await tango.forget(await tango.checkpoint());
       await Promise.all([map.set('b', 'second value'), notes.add('second note')]);
       await tango.checkpoint();
+      // The next change must not share a batch with the checkpoint, which is about to be damaged.
+      await tango.flush();
       await map.set('c', 3);
     });
     const damaged = garbled(

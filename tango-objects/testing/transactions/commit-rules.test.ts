@@ -304,12 +304,14 @@ rules(
     assert.equal(all(), [at, none]);
     // A change that awaits its result needs the entries between the view and its own position.
     at = await writer.sync();
-    tango.log.appendSync(new Uint8Array(1));
-    writer.aroundAppend(B, { before: note });
+    const appendAndNote = (): void => {
+      tango.log.appendSync(new Uint8Array(1));
+      note();
+    };
+    writer.aroundAppend(B, { before: appendAndNote });
     b.addSync(1);
     assert.equal(all(), [at, none]);
-    tango.log.appendSync(new Uint8Array(1));
-    writer.beforeFastAppend(note);
+    writer.beforeFastAppend(appendAndNote);
     b.addSync(1);
     assert.equal(all(), [at + 2, none], 'even if it waits for nothing');
     writer.transactSync(() => b.value);
