@@ -128,7 +128,7 @@ function test(name: string, body: (...maps: TangoSortedMap[]) => Promise<void>):
   });
 }
 
-/** Starts a proxy that delays etcd's replies, and resolves to its port. It keeps working if the test blocks. */
+/** Starts a proxy that delays etcd's replies, and resolves to its port. It works while the test blocks. */
 async function delayReplies({ load }: PeerScope, port: number, delayMs: number): Promise<number> {
   const { connect, createServer } = await load<typeof import('node:net')>('node:net');
   const server = createServer({ noDelay: true }, (client) => {

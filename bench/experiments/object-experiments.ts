@@ -231,7 +231,7 @@ export const objectPlayback = pointsExperiment({
 });
 
 /**
- * An idle view plays the log only when it has fallen far behind (`LAG_MAX` in playback/idle-playback.ts). A view
+ * An idle view plays the log only when it has fallen far behind (`LAG_MAX` in idle-playback.ts). A view
  * that is read every millisecond plays every change promptly, so its thread competes for the cores.
  */
 export const objectViews = pointsExperiment({

@@ -199,7 +199,7 @@ class KillStress {
     return Promise.all(calls);
   }
 
-  /** Lets the workload run for a while, then kills or stalls a thread. The choices depend only on the seed. */
+  /** Lets the workload run briefly, then kills or stalls a thread. The choices depend only on the seed. */
   async #injectFault(kind: ClientKind, wanted?: VictimKind): Promise<FaultKind> {
     const random = this.#random;
     const victim =

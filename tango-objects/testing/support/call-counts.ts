@@ -4,7 +4,7 @@ import { until } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
 import { viewsOf } from './opened-logs.ts';
 
-/** Resolves to the number of calls of a method while `body` runs. `counts` selects calls by their arguments. */
+/** Resolves to the number of calls of a method while `body` runs. `counts` selects calls by arguments. */
 export async function countCalls<T extends object>(
   target: T,
   name: keyof T,
