@@ -52,7 +52,7 @@ import { TangoSet } from './set/tango-set.ts';
 import { TangoSnapshot } from './tango-snapshot.ts';
 import { isInStep, upgrade } from './upgrades/upgrade.ts';
 
-/** How long close() waits for pool tasks to finish. */
+/** How long close() waits for pool tasks to finish (docs/guides/pools.md). */
 const DRAIN_MS_MAX = 5000;
 
 /** Options for {@link Tango.export}. */

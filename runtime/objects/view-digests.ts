@@ -14,7 +14,10 @@ import type { ViewsLink } from './playback/thread-context.ts';
 import { type Position, type Procedure, TimeSlice } from './records/log.ts';
 import type { ObjectId } from './records/record.ts';
 
-/** States above this size are not compared, because encoding them would delay every thread. */
+/**
+ * States above this size are not compared, because encoding them would delay every thread.
+ * docs/internals/life-cycles.md states this limit.
+ */
 const COMPARED_BYTES_MAX = 64 * 1024;
 /** How many marks are remembered. A checkpoint that completes does so soon after its mark. */
 const MARKS_MAX = 4;

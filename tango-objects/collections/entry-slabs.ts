@@ -5,6 +5,7 @@
  *
  * A cursor refers to the slabs as they were when it was created. Cursors are not tracked and need not be
  * closed: an abandoned cursor only causes one copy of each slab that is modified later.
+ * docs/internals/life-cycles.md promises that frozen views copy only what changes.
  */
 import { type Cursor, NEVER } from '../map/versioned-entries.ts';
 

@@ -3,7 +3,7 @@ import { inspect, types } from 'node:util';
 import { publish } from '../../runtime/log/events.ts';
 import type { JobEntry } from './job-entry.ts';
 
-/** Limits in characters: for one error without its causes, and for the whole text. */
+/** Limits in characters: for one error without its causes, and for the whole text (docs/reference/api.md). */
 const PART_LENGTH_MAX = 1000;
 const TEXT_LENGTH_MAX = 4000;
 /** How many errors are read, and how many of them are shown. A part is one error without its causes. */

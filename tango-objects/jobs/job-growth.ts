@@ -113,7 +113,10 @@ function jobSize<T>(job: JobEntry<T>): number {
   return elementSize(encodeJob(job));
 }
 
-/** The largest outcome that is always accepted: characters of an error, or bytes of a result. */
+/**
+ * The largest outcome that is always accepted: characters of an error, or bytes of a result
+ * (docs/guides/jobs.md).
+ */
 const SMALL_OUTCOME_MAX = 100;
 
 /** Returns the result or the error that the operation stores, or undefined. */

@@ -76,7 +76,10 @@ import { moveStart } from './start-permit.ts';
 
 /** The stored error of an attempt that crashed. crash() also uses it to recognize a second crash in a row. */
 export const THREAD_ENDED = 'the thread that ran it has ended';
-/** An isolated job that had to start beside other jobs fails permanently after this many shared crashes. */
+/**
+ * An isolated job that had to start beside other jobs fails permanently after this many shared crashes. See
+ * "Crashes" in docs/guides/jobs.md.
+ */
 const SHARED_CRASHES_MAX = 5;
 
 /** The operations that apply to a running attempt, apart from REJECT. */

@@ -26,7 +26,10 @@ import { decodeState, encodeStates } from './job-state.ts';
 import { type JobTotals, newQueueState, opensAt, withSavedStarts } from './queue-state.ts';
 import { WaitingJobs } from './waiting-jobs.ts';
 
-/** How many failed jobs are retained, apart from kept failures and unscheduled cron jobs. */
+/**
+ * How many failed jobs are retained, apart from kept failures and unscheduled cron jobs
+ * (docs/guides/jobs.md).
+ */
 export const FAILED_MAX = 1000;
 /** How many drained processes are remembered. Beyond that, the oldest is forgotten and may take jobs. */
 const DRAINED_MAX = 256;

@@ -15,7 +15,10 @@
 import { awaitsPlannedRun, hasBegun, type JobEntry, type Timing } from './job-entry.ts';
 import { repeats } from './job-terms.ts';
 
-/** Clocks that differ by at most this much count as equal. It is part of the stored format. */
+/**
+ * Clocks that differ by at most this much count as equal. It is part of the stored format. See "Clocks" in
+ * docs/guides/jobs.md.
+ */
 export const CLOCK_TOLERANCE_MS = 5000;
 
 /** Returns the job with a timing, so that the rules of format 3 apply to it. */

@@ -28,7 +28,10 @@ import type { JobsContext } from './jobs-context.ts';
 import { StartPermit } from './start-permit.ts';
 import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 
-/** How often the log is polled while jobs run. A wake-up for each append would slow down every writer. */
+/**
+ * How often the log is polled while jobs run. A wake-up for each append would slow down every writer.
+ * docs/guides/jobs.md promises this interval.
+ */
 const POLL_MS = 20;
 
 export class RunningJobs<T> implements SlotOwner, AttemptOwner<T> {

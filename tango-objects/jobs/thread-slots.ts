@@ -2,7 +2,8 @@
  * Schedules the jobs of this thread across all jobs objects and logs. A crash kills all these jobs, so an
  * isolated job (a job suspected of crashing its thread) has to run apart from all of them. The thread
  * alternates between a batch of isolated jobs and a phase of ordinary jobs. A job blocks other jobs only
- * for a limited time, because it may run for hours, or wait for a job that it blocks.
+ * for a limited time, because it may run for hours, or wait for a job that it blocks. docs/guides/jobs.md
+ * states HOLD_MS and WAIT_MS under "Crashes".
  */
 import { isMainThread } from 'node:worker_threads';
 import { performance } from '../../shared-memory/real-time.ts';

@@ -27,6 +27,7 @@ export interface LockOptions extends ObjectOptions {
   readonly permits?: number | undefined;
 }
 
+/** The limit for `permits` (docs/reference/api.md). */
 const PERMITS_MAX = 65_536;
 
 /**

@@ -15,7 +15,7 @@ import { formatText, formatTime, formatValue } from './format-text.ts';
 import { openView } from './object-info.ts';
 import { MAP_TYPE_NAMES } from './object-survey.ts';
 
-/** The number of entries per page. */
+/** The number of entries per page (docs/operations/dashboard.md). */
 const ENTRIES_MAX = 50;
 
 type AnyMap = ReplicatedMap<unknown, unknown>;

@@ -2,6 +2,7 @@
  * Collects the data that the dashboard shows about objects; one such collection is a "survey". Objects that
  * are open in this thread are read directly. For other objects, within the limits below, the survey builds
  * private views ("copies") from the log, so the dashboard also works in a thread that has opened nothing.
+ * docs/operations/dashboard.md states the limits.
  */
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject, listObjects } from '../../runtime/objects/history/copies.ts';

@@ -4,7 +4,10 @@ import { invalid } from '../../common/arguments.ts';
 export const ROOT = '/';
 /** The minimum number of digits in the suffix of a sequential node. */
 const DIGITS = 10;
-/** In characters, including a sequential suffix. The limit leaves space for the prefix of a conflict key. */
+/**
+ * In characters, including a sequential suffix. The limit leaves space for the prefix of a conflict key.
+ * docs/guides/namespace.md states it.
+ */
 const PATH_LENGTH_MAX = 65_000;
 const ENDS_IN_NUMBER = new RegExp(`\\d{${DIGITS}}$`);
 

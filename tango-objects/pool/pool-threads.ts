@@ -13,7 +13,10 @@ import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './tas
 
 /** How long to wait for a thread to load before terminating it anyway. A module may never finish loading. */
 const LOAD_MS_MAX = 10_000;
-/** How long running tasks get to return when the pool closes, after their jobs were aborted. */
+/**
+ * How long running tasks get to return when the pool closes, after their jobs were aborted
+ * (docs/guides/jobs.md).
+ */
 const JOB_GRACE_MS = 1000;
 
 /** Lets a closing pool release the jobs (see jobs/) that its tasks are running through work(). */

@@ -5,7 +5,10 @@ import type { ObjectBinding } from './object-binding.ts';
 import type { FrozenState, Restoring } from './object-state.ts';
 import { ReplicatedObject } from './replicated-object.ts';
 
-/** Elements per slice. A slice takes a fraction of a millisecond to encode, unless its elements are large. */
+/**
+ * Elements per slice. A slice takes a fraction of a millisecond to encode, unless its elements are large.
+ * docs/internals/life-cycles.md promises that states are encoded and restored in slices.
+ */
 const SLICE_ELEMENTS = 64;
 
 export abstract class SlicedObject<Operation> extends ReplicatedObject<Operation> {

@@ -56,6 +56,7 @@ export interface CheckedTransact {
   readonly durability: Durability | undefined;
 }
 
+/** The default of `retries` (docs/guides/transactions.md). */
 const RETRIES = 100;
 const KEYS = ['retries', 'readOnly', 'stale', 'signal', 'durability'];
 const NO_OPTIONS = {

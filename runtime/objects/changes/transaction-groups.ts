@@ -50,7 +50,10 @@ const SOLO_TRANSACTIONS = 16;
 const LOST_ROUNDS_MS = 60;
 /** A pause has up to PAUSE_STEPS steps. It ends after a step with fewer than STEP_ENTRIES_MIN new entries. */
 const [PAUSE_STEPS, STEP_MS, STEP_ENTRIES_MIN] = [3, 10, 2];
-/** Transactions that wait for slower syncs do not pause, because concurrent writers share those syncs. */
+/**
+ * Transactions that wait for slower syncs do not pause, because concurrent writers share those syncs.
+ * docs/operations/processes.md states this limit, and the longest pause.
+ */
 const FAST_SYNC_MS = 0.5;
 
 /** The result of a round that completed nothing, because another writer appended first. */

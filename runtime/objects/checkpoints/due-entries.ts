@@ -1,6 +1,7 @@
 /**
  * Expires the map entries that are due, so that they do not count against the data quota. The commits are
- * appended directly: the regular sweep would queue behind the change that is waiting for this expiry.
+ * appended directly: the regular sweep would queue behind the change that is waiting for this expiry. This
+ * upholds protocol.md#limit.
  */
 import type { Playback } from '../playback/playback.ts';
 import type { LogClient, Procedure } from '../records/log.ts';

@@ -8,7 +8,10 @@ import { type LogClient, memoryError, type Procedure, pause, TimeSlice } from '.
 import { PART_OVERHEAD_BYTES } from '../records/record.ts';
 
 const POLL_MS = 0.1;
-/** A request is sent up to REQUESTS_MAX times, at this interval. Then the thread makes a copy of its own. */
+/**
+ * A request is sent up to REQUESTS_MAX times, at this interval. Then the thread makes a copy of its own.
+ * The requests span the two seconds that protocol.md#tables states.
+ */
 const REPEAT_MS = 250;
 const REQUESTS_MAX = 8;
 

@@ -1,9 +1,15 @@
 /** Size and depth limits for encoded values, and the error that the encoder uses internally. */
 import type { TangoErrorCode } from '../../../common/tango-error.ts';
 
-/** The maximum nesting depth of an application value. Deeper nesting is rejected as a likely mistake. */
+/**
+ * The maximum nesting depth of an application value. Deeper nesting is rejected as a likely mistake.
+ * docs/guides/objects.md states this limit and KEY_BYTES_MAX.
+ */
 export const DEPTH_MAX = 100;
-/** The maximum size of a change, and of a transaction's reads and changes together. */
+/**
+ * The maximum size of a change, and of a transaction's reads and changes together
+ * (docs/guides/transactions.md).
+ */
 export const CHANGE_BYTES_MAX = 16 * 1024 * 1024;
 /**
  * The maximum length of a key: in characters for a string, and in encoded bytes otherwise. Keys are repeated
