@@ -187,9 +187,8 @@ const IDLE_MEASURE_MS = 500;
 const SHRINK_STEPS_MAX = 2;
 
 /**
- * Manages the size of the file. It grows the file ahead of
- * the writers, so that they need not do so with the write lock. It also shrinks the file, and publishes how
- * much more the store can hold.
+ * Manages the size of the file. It grows the file ahead of the writers, so that they need not do so with
+ * the write lock. It also shrinks the file, and publishes how much more the store can hold.
  */
 class StoreSpace {
   readonly #client: LogClient;

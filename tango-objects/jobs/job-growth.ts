@@ -1,6 +1,6 @@
 /**
  * How the operations of a TangoJobs change the size of its state. Only an add, a progress report and a large
- * result or error can hit the data limit: a job must always be able to end: see shortened().
+ * result or error can hit the data limit, because a job must always be able to end (see shortened()).
  */
 import {
   ALWAYS_ALLOWED,

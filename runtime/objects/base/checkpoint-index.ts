@@ -41,7 +41,7 @@ export interface Section {
 export interface CheckpointIndex extends CheckpointSummary {
   /**
    * The total size of the values that were appended again so that their old entries can be trimmed
-   * (relocation.ts). Absent if no relocation ran for this checkpoint.
+   * (relocation.ts). Absent if there was nothing to relocate, or if an earlier version skipped that.
    */
   readonly relocated?: number;
   /** One section for each object that was changed below `covered`. */

@@ -233,8 +233,8 @@ export class CheckpointRun {
  * Lists the aborted records in [limit, covered). These entries stay in the log, because transactions in
  * progress may conflict with them, and a view that starts at `covered` cannot judge them itself.
  *
- * A large record is stored in several entries, its parts. If one
- * in that range has not aborted and depends on entries below `limit`, the returned `limit` is lowered.
+ * A large record is stored in several entries, its parts. If one in that range has not aborted and
+ * depends on entries below `limit`, the returned `limit` is lowered.
  */
 function* abortedFrom(
   client: LogClient,

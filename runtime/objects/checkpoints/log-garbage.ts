@@ -56,7 +56,7 @@ export class LogGarbage {
 
   onCheckpoint({ sections, limit, relocated }: CheckpointIndex): void {
     const lowest = lowestReferenceIn(sections);
-    // Ignore a checkpoint that did not relocate its values: it replaces little more than the previous one.
+    // Ignore a checkpoint that an earlier version wrote without relocating: it replaces little.
     if (lowest < Number.POSITIVE_INFINITY && relocated === undefined) return;
     this.#sizes = new Map(sections.map(({ object, bytes }) => [object, bytes]));
     const cost =

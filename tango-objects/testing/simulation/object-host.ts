@@ -103,7 +103,7 @@ export class ObjectHost {
   }
 
   /**
-   * Starts hosting an object. If `waits` is true, it first waits for a checkpoint (see hosted-objects.ts).
+   * Starts hosting an object. If `waits` is true, it first waits for a checkpoint.
    */
   *open(object: ObjectId, waits: boolean): Procedure<void> {
     while (!this.views.has(object)) {
