@@ -70,12 +70,19 @@ install_etcd_and_node24() {
     { [ -x "$node24/bin/node" ] || conda_install "$node24" nodejs=24; } && "$node24/bin/node" --version
 }
 
-# Every file in its short size. This pass also has the suites that other packages ship for their stores, which
-# need a newer Node, and the older major versions of those packages.
+# Every file in its short size, and the programs of every page.
 test_with_node24() (
   # The cache saves a sixth of the time of a test that starts many threads or processes.
-  export PATH=$node24/bin:$PATH SUITES=1 NODE_COMPILE_CACHE=$scratch/compile-cache
-  quietly npm ci --prefix adapters/testing/suites && run_tests --all
+  export PATH=$node24/bin:$PATH PAGES=all NODE_COMPILE_CACHE=$scratch/compile-cache
+  run_tests --all
+)
+
+# The suites that other packages ship for their stores, which need a newer Node, and the older major versions of
+# those packages.
+test_suites() (
+  export PATH=$node24/bin:$PATH SUITES=1
+  quietly npm ci --prefix adapters/testing/suites &&
+    run_tests --cpu-s Infinity dist/adapters/testing/{suites,older-versions}.test.js
 )
 
 # Windows' Node under Wine.

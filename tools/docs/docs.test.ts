@@ -7,12 +7,12 @@ import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
 import { installPages } from './install-lines.ts';
 import { ROOT, testPages } from './test-pages.ts';
 
-const { PAGE, SUITES } = process.env;
+const { PAGE, PAGES } = process.env;
 /**
  * Each program needs a process, so `npm test` runs only the README's first program and compiles the
  * TypeScript programs.
  */
-const ALL_PAGES = IS_LONG || SUITES === '1' || PAGE !== undefined;
+const ALL_PAGES = IS_LONG || PAGES === 'all' || PAGE !== undefined;
 
 const docs = suite('docs');
 

@@ -28,7 +28,7 @@ const require = createRequire(import.meta.url);
 
 /**
  * Adds a test to `tests` for each selected program of the given pages. If etcd is not installed, the test of
- * a program that needs it passes without running the program.
+ * a program that needs it is skipped.
  *
  * @param paths The pages, relative to the root of the repository.
  * @param select Selects the programs of a page that are run.
@@ -62,6 +62,8 @@ export function testPages(
       }
     }
     addFiles(files);
+    if (pages.some(({ programs }) => programs.some(({ name }) => name.endsWith('ts'))))
+      compile(files);
   });
 
   tests.after(async () => {
@@ -69,8 +71,6 @@ export function testPages(
     for (const folder of [files, scratch]) rmSync(folder, { recursive: true, force: true });
   });
 
-  const isTyped = pages.some(({ programs }) => programs.some(({ name }) => name.endsWith('ts')));
-  if (isTyped) tests('the TypeScript programs compile', () => compile(files));
   for (const { path, folder, programs } of pages) {
     for (const program of select(runnable(programs), path)) {
       const canRun = !needsEtcd(program) || ETCD_VERSION !== undefined;

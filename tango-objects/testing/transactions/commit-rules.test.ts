@@ -302,16 +302,16 @@ rules(
     writer.aroundAppend(C, { before: note });
     writer.transactSync(() => map.setSync('x', 1), { stale: true });
     assert.equal(all(), [at, none]);
-    // A change that awaits its result needs the entries between the view and its own position.
+    // A change that awaits its result needs the entries between the view and its own position. Without
+    // hasEffect(), the counter does not play those entries before it sends the change.
+    Object.assign(b, { hasEffect: undefined });
     at = await writer.sync();
-    const appendAndNote = (): void => {
-      tango.log.appendSync(new Uint8Array(1));
-      note();
-    };
-    writer.aroundAppend(B, { before: appendAndNote });
+    tango.log.appendSync(new Uint8Array(1));
+    writer.aroundAppend(B, { before: note });
     b.addSync(1);
     assert.equal(all(), [at, none]);
-    writer.beforeFastAppend(appendAndNote);
+    tango.log.appendSync(new Uint8Array(1));
+    writer.beforeFastAppend(note);
     b.addSync(1);
     assert.equal(all(), [at + 2, none], 'even if it waits for nothing');
     writer.transactSync(() => b.value);
