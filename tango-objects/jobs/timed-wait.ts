@@ -15,7 +15,7 @@ export async function timedWait(
 ): Promise<void> {
   const read = (): true | undefined => isDone() || undefined;
   const waitMs = dueAt - now();
-  // Skip the timer when it is not needed: with its own signal it would cost more than the next job.
+  // A timer cannot wait for a time that has passed, or for longer than TIMER_MS_MAX.
   if (waitMs <= 0 || waitMs > TIMER_MS_MAX) return void (await until(read, signal));
   const wait = new AbortController();
   const stop = (): void => wait.abort();

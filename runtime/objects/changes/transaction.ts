@@ -26,9 +26,6 @@ const NO_EFFECT = 2 ** 30 - 1;
 /** `#firstChangeIndexes` while only one object has been changed. It is shared to save an allocation. */
 const FIRST_ONLY = [0];
 
-/** Up to this many reads are searched without an index. */
-const LINEAR_SEARCH_MAX = 8;
-
 /** A shared empty array. The first element replaces it, since push() would allocate space for 17 elements. */
 const NO_ELEMENTS: never[] = [];
 
@@ -39,7 +36,7 @@ export class Transaction {
   #reads: Read[] = NO_ELEMENTS;
   /** Whether any read depends on a whole object rather than on a key. */
   #readsWhole = false;
-  /** An index of `#reads`, built once they are too many for a linear search. */
+  /** An index of `#reads`, built at the second read. */
   #byObject: ReadKeys | undefined;
   /**
    * The changes, in order. Each uses about 270 bytes of memory until the function returns. A more compact
@@ -111,7 +108,8 @@ export class Transaction {
   read(player: SpeculativePlayer, key: ObjectKey | undefined): void {
     const read = { object: player.id, key };
     if (this.#reads.length === 0) this.#reads = [read];
-    else if (!this.#isRead(read.object, key)) this.#reads.push(read);
+    else if ((this.#byObject ??= new ReadKeys(this.#reads)).add(read.object, key))
+      this.#reads.push(read);
     if (key === undefined) this.#readsWhole = true;
     if (this.#changes.length > 0) this.#applyAll(player);
   }
@@ -186,16 +184,6 @@ export class Transaction {
     const whole = new Set<ObjectId>();
     for (const { object, key } of this.#reads) if (key === undefined) whole.add(object);
     return this.#reads.filter(({ object, key }) => key === undefined || !whole.has(object));
-  }
-
-  /**
-   * Whether the read is already recorded. If it is not, and the index is in use, adds the read to the index.
-   */
-  #isRead(object: ObjectId, key: ObjectKey | undefined): boolean {
-    const reads = this.#reads;
-    if (reads.length >= LINEAR_SEARCH_MAX)
-      return !(this.#byObject ??= new ReadKeys(reads)).add(object, key);
-    return reads.some((one) => one.object === object && one.key === key);
   }
 
   #add(player: SpeculativePlayer, update: Update, hasEffect: boolean): void {

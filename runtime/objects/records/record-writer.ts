@@ -31,7 +31,10 @@ const BUFFER_BYTES_MIN = 16 * 1024;
 const RETAINED_BYTES_MAX = 256 * 1024;
 /** The maximum number of bytes written between two capacity checks. */
 const FIXED_BYTES = 64;
-/** Above this many bytes, TypedArray.set() copies faster than a loop. */
+/**
+ * Short entries are written without creating subarrays: a loop copies up to this many bytes. For the gain,
+ * see `tangolog bench plain-loops`, row "setSync".
+ */
 const LOOP_COPY_BYTES_MAX = 96;
 /** The longest payload whose subarray is cached in Output.views. */
 const VIEW_BYTES_MAX = 512;

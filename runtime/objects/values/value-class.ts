@@ -6,23 +6,14 @@ const CLASSES = ['Object', 'Array', 'Map', 'Set', 'Date', 'RegExp', ...BYTE_CLAS
 
 export type ValueClass = (typeof CLASSES)[number];
 
-/** Caches the class for each prototype. null marks an unsupported class. */
-const known = new WeakMap<object, ValueClass | null>([
-  [Buffer.prototype, 'Buffer'],
-  // Next.js replaces Date.prototype.constructor, so nativeClass() would not recognize dates.
-  [Date.prototype, 'Date'],
-]);
-
 /** Returns the class of a value, or undefined if it is unsupported. A null prototype counts as 'Object'. */
 export function classOf(value: object): ValueClass | undefined {
   const prototype: object | null = Object.getPrototypeOf(value);
-  if (prototype === null) return 'Object';
-  let found = known.get(prototype);
-  if (found === undefined) {
-    found = nativeClass(prototype.constructor, prototype) ?? null;
-    known.set(prototype, found);
-  }
-  return found ?? fakeDate(value);
+  if (prototype === null || prototype === Object.prototype) return 'Object';
+  if (prototype === Buffer.prototype) return 'Buffer';
+  // Next.js replaces Date.prototype.constructor, so nativeClass() would not recognize dates.
+  if (prototype === Date.prototype) return 'Date';
+  return nativeClass(prototype.constructor, prototype) ?? fakeDate(value);
 }
 
 /** Returns the class name to show in the error for an unsupported object. */

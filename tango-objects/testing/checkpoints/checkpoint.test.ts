@@ -161,15 +161,21 @@ checkpoints(
 );
 
 checkpoints('a failed view does not corrupt a checkpoint', async () => {
+  /** Its checkpoint() does not read the view, so it does not throw after a failure. */
+  class Unchecked extends Lines {
+    protected override checkpoint(): unknown {
+      return [];
+    }
+  }
   const tango = await logs.open();
-  const list = await tango.object(Lines, 'j');
+  const list = await tango.object(Unchecked, 'j');
   await list.add('a');
   assert.is(await codeOf(() => list.add('fail')), 'ERR_CORRUPT');
   const counter = await tango.counter('c');
   counter.addSync(1);
   await compact(tango);
   const other = await logs.attach(tango);
-  const same = await other.object(Lines, 'j');
+  const same = await other.object(Unchecked, 'j');
   assert.is(await codeOf(() => same.lines), 'ERR_CORRUPT', 'it fails there like here');
   assert.is((await other.counter('c')).value, 1, 'the other objects still work');
 });
