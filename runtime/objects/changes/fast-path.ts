@@ -33,7 +33,7 @@ const INVALID = Number.NaN;
 
 export interface FastPathContext extends ThreadBasics {
   readonly priority: Pick<Priority, 'mustYield' | 'streams'>;
-  readonly session: Pick<OwnSession, 'generation' | 'isOver'>;
+  readonly session: Pick<OwnSession, 'term' | 'isOver'>;
   readonly directory: { readonly drops: number };
   readonly compaction: Pick<Compaction, 'isBusy' | 'checksAgainAt'>;
   readonly quota: Pick<DataQuota, 'isNear'>;
@@ -115,7 +115,7 @@ export class FastPath {
       // A directory that was restored from a checkpoint may know of more drops than the shared count.
       client.memory.views.drops() <= directory.drops &&
       (client.memory.storeProgress?.directoryEnd() ?? 0) <= this.#context.playback.position &&
-      !session.isOver(session.generation) &&
+      !session.isOver(session.term) &&
       !priority.mustYield &&
       !compaction.isBusy &&
       !quota.isNear(this.#bytesMax);

@@ -41,7 +41,7 @@ import type { FastPath } from './fast-path.ts';
 export interface OutboxContext
   extends Pick<ThreadContext, 'client' | 'holds' | 'playback' | 'priority'> {
   readonly quota: Pick<DataQuota, 'isNear' | 'rejectionsOf'>;
-  readonly session: Pick<OwnSession, 'generation' | 'losses' | 'isOver' | 'refusal'>;
+  readonly session: Pick<OwnSession, 'term' | 'losses' | 'isOver' | 'refusal'>;
   readonly fastPath: Pick<FastPath, 'tryOpen' | 'append'>;
 }
 
@@ -113,7 +113,7 @@ export class Outbox {
     record: ObjectRecord,
     asksOutcome: boolean,
     completion: ChangeCompletion,
-    generation = this.#context.session.generation,
+    generation = this.#context.session.term,
   ): void {
     const bytes = this.checkSize(record);
     this.enqueue({ record, bytes, asksOutcome, completion, index: 0, generation });

@@ -32,7 +32,7 @@ export interface ChangeContext extends ThreadBasics {
   readonly calls: CallQueue;
   readonly outbox: Outbox;
   readonly fastPath: Pick<FastPath, 'isOpen' | 'tryOpen'>;
-  readonly session: Pick<OwnSession, 'generation' | 'isOver'>;
+  readonly session: Pick<OwnSession, 'term' | 'isOver'>;
   /** Does the housekeeping that follows a change, such as starting a checkpoint that is due. */
   afterChange(isBlocking: boolean): void;
 }
@@ -82,7 +82,7 @@ export class PlainChanges {
   change(change: PlainChange): Promise<Outcome> {
     const { client, link, openState, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome, durableResults } = change;
-    const generation = change.generation ?? session.generation;
+    const generation = change.generation ?? session.term;
     let bytes: number;
     try {
       // Another process may have dropped the object.
@@ -132,7 +132,7 @@ export class PlainChanges {
     const { client, link, openState, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome } = change;
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
-    const generation = change.generation ?? session.generation;
+    const generation = change.generation ?? session.term;
     if (client.sharedStore !== undefined) this.#context.syncStore();
     const isFast = !calls.isPending && fastPath.tryOpen();
     if (!isFast) {

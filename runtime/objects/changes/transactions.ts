@@ -86,7 +86,7 @@ export class Transactions {
   transact<T>(body: () => T, options?: TransactOptions): Promise<T> {
     if (this.isInBody) return Promise.resolve(this.transactSync(body, options));
     const { openState, calls, link, session, afterChange } = this.#context;
-    const generation = session.generation;
+    const generation = session.term;
     const result = new Promise<T>((done) => {
       openState.check();
       const call = callOf(body, checkTransact(body, options), generation);
@@ -122,7 +122,7 @@ export class Transactions {
     if (this.current !== undefined) return this.#runNested(body, checked);
     const { openState, link, session } = this.#context;
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
-    const call = callOf(body, checked, session.generation);
+    const call = callOf(body, checked, session.term);
     const first = this.#tryInCall(call);
     if (first?.status !== 'succeeded') return this.#commitSync(call, first);
     if (call.durableResults !== undefined) openState.runSync(link.blockUntilDurable);

@@ -53,8 +53,9 @@ export class OwnSession {
   /**
    * The session generation: the number of losses that the application has been notified of. A call reads it
    * on entry, and its change is rejected if `losses` is greater by the time of the append.
+   * The name is part of the released type declarations.
    */
-  generation = 0;
+  term = 0;
   /** The resources whose `signal` is in use. They are aborted when the session is lost. */
   readonly signalled = new Set<SessionHold>();
 
@@ -131,7 +132,7 @@ export class OwnSession {
   givenBack(hold: SessionHold): void {
     this.signalled.delete(hold);
     if (hold.session === this.#id) this.#held--;
-    else if (this.#unreported > 0 && --this.#unreported === 0) this.generation = this.losses;
+    else if (this.#unreported > 0 && --this.#unreported === 0) this.term = this.losses;
   }
 
   /**
@@ -159,7 +160,7 @@ export class OwnSession {
 
   /** Counts all losses as reported to the application, so that new changes are accepted. */
   hear(): void {
-    this.generation = this.losses;
+    this.term = this.losses;
     this.#unreported = 0;
   }
 

@@ -70,7 +70,7 @@ export const MAP_MUTANTS: readonly Mutant[] = [
   {
     what: 'an expiry swallows the error of a lost session',
     file: 'runtime/objects/changes/transactions',
-    edits: [['(body), ANY_GENERATION', '(body), this.#context.session.generation']],
+    edits: [['(body), ANY_GENERATION', '(body), this.#context.session.term']],
     seenBy: [TEST, 'lost session'],
   },
   {

@@ -58,7 +58,7 @@ export const NOTICE_MUTANTS: readonly Mutant[] = [
   checksEarly('the disk rejects writes', KEEPER, 'sequencer.rejectReason()'),
   checksEarly('the log is closed', FAST_PATH, 'openState.isOpen'),
   checksEarly('an object is dropped', FAST_PATH, 'client.memory.views.drops()'),
-  checksEarly('the session has ended', FAST_PATH, 'session.isOver(session.generation)'),
+  checksEarly('the session has ended', FAST_PATH, 'session.isOver(session.term)'),
   checksEarly('another thread goes first', FAST_PATH, 'priority.mustYield'),
   notifiesEarly(
     'the disk rejects writes',
