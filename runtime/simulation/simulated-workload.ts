@@ -208,7 +208,14 @@ class Seed {
       if (!this.#shape.housekeeper) log.end(log.run(this.#owner, repairAndRestore));
     }
     if (log.map().sequencer !== NO_SEQUENCER) return;
-    log.ran(this.#owner, (client) => applyProjectionChange(client, { sequencer: 'replace' }));
+    const addSequencer = () =>
+      log.run(this.#owner, (client) => applyProjectionChange(client, { sequencer: 'replace' }));
+    // A new sequencer completes partial writes, for which a full log has no space.
+    const first = addSequencer();
+    const outcome = log.end(first);
+    const isFull = outcome.kind === 'failed' && outcome.code === 'ERR_LOG_FULL';
+    if (isFull) this.#freeSpace();
+    log.value(isFull ? addSequencer() : first);
   }
 
   /** Trims the log, because a full log has no capacity for copying entries. */

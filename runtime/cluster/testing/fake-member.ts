@@ -44,6 +44,8 @@ export class FakeMember {
       stream.on('wantTrailers', () => stream.sendTrailers(trailers));
       // Like a real member, reply only after the whole request has arrived.
       stream.resume().on('end', () => {
+        // The client may have cancelled the call.
+        if (stream.destroyed || stream.closed) return;
         stream.respond({ ':status': 200 }, { waitForTrailers: true });
         const head = Buffer.alloc(5);
         head.writeUInt32BE(message?.length ?? 0, 1);
