@@ -106,7 +106,7 @@ etcdClient('sends and receives many large messages concurrently', async () => {
   const value = Buffer.alloc(2 ** 20, 'x');
   const found = { key: 'a', createRevision: 1, modRevision: 1, version: 1, lease: 0, value };
   const answer = { responses: [{ range: { header: undefined, kvs: [found], more: false } }] };
-  await open([() => replyTo(TXN, answer)], { timeoutMs: 60_000 });
+  await open([() => replyTo(TXN, answer)], { timeoutMs: 600_000 });
   const calls = Array.from({ length: 30 }, () =>
     client.call(TXN, { success: [{ put: { key: 'a', value } }] }),
   );

@@ -35,7 +35,8 @@ export class FakeMember {
     reply: (path: string, token: string | undefined) => Reply,
   ): Promise<FakeMember> {
     const paths: string[] = [];
-    const server = http2.createServer();
+    // With the default of 10 MB, Node resets streams when many large messages are in flight.
+    const server = http2.createServer({ maxSessionMemory: 1000 });
     server.on('stream', (stream, { ':path': path = '', token }) => {
       paths.push(path);
       const { status = 0, text = '', message } = reply(path, token as string | undefined);
