@@ -64,13 +64,15 @@ export function checkChange(client: LogAccess, change: ProjectionChange): void {
   if (remove !== undefined) checkRemovable(client, remove);
 }
 
-/** Throws unless `unit` is in the projection, and every position on it has another replica. */
-function checkRemovable({ map }: LogAccess, unit: UnitId): void {
+/** Throws unless `unit` is in the projection, and every position on it has another intact replica. */
+function checkRemovable({ map, memory }: LogAccess, unit: UnitId): void {
   if (!map.has(unit)) {
     throw invalid('remove', unit, `a storage unit of the projection (${map.units().join(', ')})`);
   }
+  const isLastReplica = (chain: readonly UnitId[]): boolean =>
+    chain.includes(unit) && chain.every((other) => other === unit || memory.unit(other).lost());
   for (const { from, to, extents } of map.projection.ranges) {
-    if (!extents.some(({ chain }) => chain.length === 1 && chain[0] === unit)) continue;
+    if (!extents.some(({ chain }) => isLastReplica(chain))) continue;
     const text = `the unit holds the last replica of positions [${from}, ${to ?? 'the tail'})`;
     throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: remove=${unit}`, { position: from });
   }

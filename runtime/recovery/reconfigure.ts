@@ -104,6 +104,7 @@ function* attempt(client: LogAccess, change: Change, deadline: Deadline): Proced
     yield* seal(client, map, change);
     if (!(yield* drainFlights(client, map, deadline))) return false;
     // Nothing yields from here to the proposal, so all of it happens in one flight.
+    if (removesLastIntactReplica(client, change)) return false;
     breakOrphanedLock(client, change);
     const { projection, taken } = nextProjection(client, map, change, spares);
     const next = withoutTrimmed(client, withSequencerOf(projection, change));
@@ -211,6 +212,21 @@ function* drainFlights(
     pauseMs = Math.min(2 * pauseMs, DRAIN_CHECK_MS_MAX);
   }
   return client.map === map && client.isCurrent;
+}
+
+/**
+ * Returns true if the change would remove an intact unit from a chain, and leave only units whose contents
+ * are lost. Call it AFTER the seal: contents may have been lost since the change was planned.
+ */
+function removesLastIntactReplica({ map, memory }: LogAccess, { lost }: Change): boolean {
+  if (lost === undefined) return false;
+  const isIntact = (unit: UnitId): boolean => !memory.unit(unit).lost();
+  return map.projection.ranges.some(({ extents }) =>
+    extents.some(({ chain }) => {
+      const remaining = chain.filter((unit) => !lost.has(unit));
+      return remaining.length > 0 && !remaining.some(isIntact) && chain.some(isIntact);
+    }),
+  );
 }
 
 /**

@@ -114,6 +114,12 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     seenBy: ['runtime/testing/papers/reconfiguration-paper', /FAIL.*trimmed during a rebuild/],
   },
   {
+    what: 'an outdated plan removes the last intact replica',
+    file: 'runtime/recovery/reconfigure',
+    edits: [['if (removesLastIntactReplica(client, change))', 'if (false)']],
+    seenBy: ['runtime/testing/papers/reconfiguration-paper', /FAIL.*retains the last intact/],
+  },
+  {
     what: 'a spare is not claimed',
     file: 'runtime/recovery/reconfigure',
     edits: [

@@ -15,6 +15,7 @@ import type { LogClient } from '../../log/log-client.ts';
 import type { Position } from '../../log/log-entry.ts';
 import { call, type Procedure } from '../../log/procedure.ts';
 import { readComplete, readPosition } from '../../log/read.ts';
+import { applyProjectionChange } from '../../recovery/projection-change.ts';
 import { rebuildOne } from '../../recovery/rebuild.ts';
 import { type Change, reconfigure } from '../../recovery/reconfigure.ts';
 import { repair } from '../../recovery/repair.ts';
@@ -612,5 +613,44 @@ onBothLinks(
     ]);
   },
 );
+
+// protocol.md#reconfigure
+onBothLinks(
+  'a repair retains the last intact replica if the other is lost after the repair was planned',
+  { spares: 2 },
+  (make) => {
+    const log = make();
+    log.appended(ANNE, 'entry');
+    const [head, tail] = log.map().chainOf(0);
+    log.killHostOf(unitActor(head));
+    const repairing = log.run(BERTA, repair);
+    log.stepUntil(BERTA, () => log.memory.unit(head).slots.sealedEpoch() >= 1);
+    log.memory.unit(tail).markLost();
+    log.resume(BERTA);
+    assert.is(codeOf(log.end(repairing)), 'done');
+    assert.equal(log.map().chainOf(0), [head]);
+    assert.is(log.read(CARLA, 0), 'entry');
+  },
+);
+
+onBothLinks('rejects a request to remove the last intact replica', { spares: 2 }, (make) => {
+  for (const isLostFirst of [true, false]) {
+    const log = make();
+    log.appended(ANNE, 'entry');
+    const [head, tail] = log.map().chainOf(0);
+    if (isLostFirst) log.memory.unit(tail).markLost();
+    const removal = log.run(BERTA, (client) => applyProjectionChange(client, { remove: head }));
+    if (!isLostFirst) {
+      log.stepUntil(BERTA, () => log.memory.unit(head).slots.sealedEpoch() >= 1);
+      log.memory.unit(tail).markLost();
+      log.resume(BERTA);
+    }
+    assert.equal(codeOf(log.end(removal)), ['ERR_INVALID_ARGUMENT', 0]);
+    log.ran(CARLA, repair);
+    assert.equal(log.map().chainOf(0), [head]);
+    assert.equal(log.read(CARLA, log.appended(ANNE, 'after')), 'after');
+    assert.is(log.read(CARLA, 0), 'entry');
+  }
+});
 
 reconfiguration.run();
