@@ -157,7 +157,7 @@ export class StoreLock {
 
   /** Returns true if the exclusive lock belongs to a first process that will share the store. */
   #isBeingOpened(): boolean {
-    // An earlier version locks all bytes, including those of a number that no process has.
+    // An earlier version locks all bytes, including the bytes of an unused process number.
     return this.roster.isAlive(NO_JOINING) && !this.roster.isAlive(PROCESS_MAX + 1);
   }
 
