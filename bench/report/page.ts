@@ -125,6 +125,9 @@ function scaleOf(axis: Axis, count: number): Plot.ScaleOptions {
   const { scale = min > 0 && max / min >= LOG_RATIO_MIN ? 'log' : 'linear' } = axis;
   // A knob with few values gets a tick for each value.
   const own = ticks !== undefined && ticks.length <= count + 2 ? ticks : undefined;
+  // The scale of a metric includes 0. The scale of a knob spans only the knob's values.
+  if (scale === 'linear' && ticks !== undefined)
+    return { type: scale, domain: [min, max], ticks: own ?? count };
   if (scale === 'linear')
     return { type: scale, domain: [Math.min(min, 0), max || 1], ticks: own ?? count };
   const [low, high] = scale === 'log' ? [min / 1.2, max * 1.2] : [1, Math.max(max, 10)];

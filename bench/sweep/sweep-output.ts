@@ -80,11 +80,14 @@ function sweepTable(run: RunFile, width: number): string {
   const measured = measurePoints(run);
   const tables: Column[][] = [knobs];
   for (const name of namesOf(run.trials.map(({ figures }) => figures))) {
-    const cells = measured.map(({ metrics }) => {
+    const cells = measured.map(({ metrics, trials }) => {
       if (!(name in metrics)) return '-';
       const { median, min, max } = metrics[name];
       const range = min === max ? '' : ` (${showMetric(min, name)}–${showMetric(max, name)})`;
-      return showMetric(median, name) + range;
+      // For example, a trial with few operations has no high percentiles.
+      const { length } = trials.filter(({ figures }) => Number.isFinite(figures[name]));
+      const basis = length < trials.length ? ` in ${length} of ${trials.length} trials` : '';
+      return showMetric(median, name) + range + basis;
     });
     const column = [metricName(name), ...cells];
     const last = tables[tables.length - 1];

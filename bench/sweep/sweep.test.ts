@@ -10,6 +10,7 @@ import { until, within } from '../../shared-memory/testing/within.ts';
 import { ResultsFolder } from './results-folder.ts';
 import type { RunFile } from './run-file.ts';
 import { runSweep, type Sweep, type SweepContext } from './sweep.ts';
+import { formatSweepResults } from './sweep-output.ts';
 import { PIDS_FILE } from './testing/tiny-workloads.ts';
 import type { KnobValue } from './trial.ts';
 
@@ -67,6 +68,10 @@ sweeps('writes every trial to the folder, and prints the medians of all points',
   const { code, text, progress, run: found } = await run(sweepOf(points, 2));
   assert.is(code, 0, text + progress);
   assert.match(text, /^units +rate +latency p50\n +2 +2.00 K\/s \(2.00 K\/s–2.00 K\/s\) +2 µs$/m);
+  const trials = found.trials.map((trial) =>
+    trial.repeat === 1 ? { ...trial, figures: { ...trial.figures, latency_p999_us: 9 } } : trial,
+  );
+  assert.match(formatSweepResults({ ...found, trials }, 200), / 2 µs +9 µs in 1 of 2 trials$/m);
   assert.match(text, /^It did next to nothing\.$/m);
   assert.match(progress, /^trial 1 of 4: units=\d, repeat 1\ntrial 2 of 4, \d+ s left: /);
   assert.equal(readdirSync(out).sort(), [

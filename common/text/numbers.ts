@@ -35,11 +35,15 @@ export function percent(share: number): string {
   return value < 100 && value > 99 ? '> 99 %' : `${Math.round(value)} %`;
 }
 
-/** Formats a number with three significant digits, but at most three decimals. Integers are not rounded. */
+/**
+ * Formats a number with three significant digits, but at most three decimals. A smaller number gets one
+ * significant digit, so that it does not look like 0. Integers are not rounded.
+ */
 export function threeDigits(value: number): string {
   if (Number.isInteger(value)) return String(value);
   // Round first, so that 0.999999 is formatted as 1.00.
   const magnitude = Math.floor(Math.log10(Math.abs(Number(value.toPrecision(3)))));
+  if (magnitude < -3) return value.toPrecision(1);
   return value.toFixed(Math.min(Math.max(2 - magnitude, 0), 3));
 }
 

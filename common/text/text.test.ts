@@ -21,6 +21,7 @@ for (const [value, unit, text] of [
   [4096, 'bytes', '4.10 kB'],
   [12_345, 'events', '12.3 K events'],
   [7, '', '7'],
+  [0.00023, '', '0.0002'],
   [Number.NaN, 'ns', '-'],
 ] as const) {
   shown(`shows ${value} ${unit} as ${text}`, () => {
