@@ -250,7 +250,11 @@ for (const [args, message] of [
   [['simulate', '--trace'], '--trace needs --seed'],
   [['simulate', '--seed=7', '--seeds=9'], '--seed and --seeds cannot be combined: --seed=7'],
   [['bench', '--quik'], 'bench has no option --quik: did you mean --quick?'],
-  [['bench', 'playbak'], 'bench has no experiment "playbak": did you mean playback?'],
+  [['bench', 'playbak'], 'bench has no experiment or workload "playbak": did you mean playback?'],
+  [
+    ['bench', 'apend', '--clients=1'],
+    'bench has no experiment or workload "apend": did you mean append?',
+  ],
 ] as const) {
   cli(`rejects ${args.join(' ')} with a one-line message`, async () => {
     const { code, out, err } = await runHere(args);

@@ -90,7 +90,23 @@ async function benchCommandFor(
 ): Promise<Command> {
   if (args[0] !== 'bench') return experimentsCommand(onExit);
   const { sweepCommand } = await import('../bench/sweep/sweep-command.ts');
-  return (await sweepCommand(args.slice(1), onExit)) ?? experimentsCommand(onExit);
+  const sweep = await sweepCommand(args.slice(1), onExit);
+  if (sweep !== undefined) return sweep;
+  // Check the name BEFORE the options, because the options of a misspelled workload are all unknown.
+  const [, name = '-'] = args;
+  const wantsHelp = args.includes('--help') || args.includes('-h');
+  if (!name.startsWith('-') && !wantsHelp) await checkBenchName(name);
+  return experimentsCommand(onExit);
+}
+
+/** Throws if `given` names neither an experiment nor a sweep. */
+async function checkBenchName(given: string): Promise<void> {
+  const { findExperiment, experiments } = await import('../bench/experiments/experiments.ts');
+  const { normalizeSweepName, sweepNames } = await import('../bench/sweep/sweep-command.ts');
+  const [name, sweeps] = [normalizeSweepName(given), await sweepNames()];
+  if (findExperiment(name) !== undefined || sweeps.includes(name)) return;
+  const known = [...experiments.map((experiment) => experiment.name), ...sweeps];
+  throw new UsageError(`bench has no experiment or workload ${show(name)}${hint(name, known)}`);
 }
 
 function experimentsCommand(onExit: (code: number) => void): Command {
@@ -111,7 +127,7 @@ function experimentsCommand(onExit: (code: number) => void): Command {
 async function runExperiments(given: readonly string[], options: BenchOptions): Promise<number> {
   // Imported lazily, so that other commands do not load the benchmarks and their dependencies.
   const { benchCommand } = await import('../bench/experiments/bench-command.ts');
-  const { findExperiment, experiments } = await import('../bench/experiments/experiments.ts');
+  const { findExperiment } = await import('../bench/experiments/experiments.ts');
   const { listSweeps, normalizeSweepName, sweepNames } = await import(
     '../bench/sweep/sweep-command.ts'
   );
@@ -121,11 +137,8 @@ async function runExperiments(given: readonly string[], options: BenchOptions): 
   const chosen = options.list ? names.filter((name) => !sweeps.includes(name)) : names;
   const unknown = chosen.find((name) => findExperiment(name) === undefined);
   if (unknown !== undefined) {
-    if (sweeps.includes(unknown)) {
-      throw new UsageError(`a sweep must run alone: remove all names except ${show(unknown)}`);
-    }
-    const known = [...experiments.map(({ name }) => name), ...sweeps];
-    throw new UsageError(`bench has no experiment ${show(unknown)}${hint(unknown, known)}`);
+    await checkBenchName(unknown);
+    throw new UsageError(`a sweep must run alone: remove all names except ${show(unknown)}`);
   }
   const exitCode = await benchCommand(chosen, options);
   if (options.list) console.log(`\n${await listSweeps()}`);
