@@ -215,7 +215,6 @@ actorSystem(
     const stats = await within(DEADLINE_MS, 'statistics of the surviving threads', system.stats());
     assert.is(stats.length, 2, 'the dead thread reports no statistics');
     await within(DEADLINE_MS, 'a second kill', system.kill(2));
-    await new Promise((resolve) => setTimeout(resolve, 50));
     assert.is(one.state(2), ThreadState.EXITED, 'the thread is not replaced without permission');
   },
 );
@@ -289,7 +288,7 @@ actorSystem('gives the index to a successor only once the thread is replaceable'
   const incarnation = one.memory.threads.incarnation(2);
   await within(DEADLINE_MS, 'the kill', system.kill(2));
   await until('the question whether to replace it', () => asked.length > 0);
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await within(DEADLINE_MS, 'a round trip to the other threads', system.stats());
   assert.equal(asked, [2]);
   assert.is(one.state(2), ThreadState.EXITED, 'messages to the dead thread are not delivered');
   assert.is(one.memory.threads.incarnation(2), incarnation);

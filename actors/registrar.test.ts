@@ -172,7 +172,8 @@ registering('survives arbitrary input on its socket', async () => {
   dial(registrar.address).socket.destroy();
   // A fragmented secret is accepted, and data after the first line is ignored.
   const pieces = dial(registrar.address, secret.slice(0, 7));
-  await new Promise((resolve) => setTimeout(resolve, 5));
+  // The registrar has read the first fragment by the time it rejects a later connection.
+  await soon('the close of a later connection', dial(registrar.address, '\n').ended);
   pieces.socket.write(`${secret.slice(7)}\nand more\nand more`);
   await until('an index', () => pieces.heard().includes('\n'));
   assert.type(JSON.parse(pieces.heard()).thread, 'number');

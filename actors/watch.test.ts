@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../shared-memory/testing/amounts.ts';
 import { enterFlight, inFlight } from '../shared-memory/testing/flights.ts';
-import { sleep, until, within } from '../shared-memory/testing/within.ts';
+import { until, within } from '../shared-memory/testing/within.ts';
 import {
   allocateThreadTable,
   type ThreadIndex,
@@ -16,8 +16,6 @@ import { newAddress, type SocketAddress } from './local-socket.ts';
 import { MonitorConnection, type MonitorLocation, watchThreads } from './watch.ts';
 
 const DEADLINE_MS = 10_000;
-/** How long to watch for an event that must not occur. A slow machine cannot make such a check fail. */
-const QUIET_MS = 100;
 const THREADS = 6;
 const { FREE, ALIVE, EXITED } = ThreadState;
 
@@ -29,7 +27,10 @@ const watching = suite('watch');
  */
 const THREAD = `
   const { parentPort, workerData } = require('node:worker_threads');
-  const { watch, table, address, buffer, heard, thread, incarnation, busy } = workerData;
+  const { watch, table, address, buffer, heard, attempts, thread, incarnation, busy } = workerData;
+  require('node:diagnostics_channel').subscribe('net.client.socket', () => {
+    if (attempts !== undefined) Atomics.add(attempts, 0, 1);
+  });
   require('node:diagnostics_channel').subscribe('net.server.socket', ({ socket }) => {
     socket.once('data', () => Atomics.add(heard, 0, 1));
   });
@@ -66,14 +67,17 @@ interface Bench {
   readonly place: MonitorLocation;
   /** Counts the connections on which a monitor's thread has received data. */
   readonly heard: Int32Array;
+  /** Counts the attempts of watched threads to connect. */
+  readonly attempts: Int32Array;
 }
 
 function fresh(): Bench {
   const buffer = allocateThreadTable(THREADS);
   const address = newAddress();
   const table = new ThreadTable(buffer);
-  const heard = new Int32Array(new SharedArrayBuffer(4));
-  return { address, buffer, table, heard, place: { address, threads: table, monitor: MONITOR } };
+  const [heard, attempts] = [0, 1].map(() => new Int32Array(new SharedArrayBuffer(4)));
+  const place = { address, threads: table, monitor: MONITOR };
+  return { address, buffer, table, heard, attempts, place };
 }
 
 async function start(workerData: object): Promise<Worker> {
@@ -108,8 +112,8 @@ function claim({ table }: Bench, thread: ThreadIndex): number {
 
 /** A thread that is watched. */
 function watched(bench: Bench, thread: ThreadIndex, busy = false): Promise<Worker> {
-  const { address, buffer } = bench;
-  return start({ address, buffer, thread, incarnation: claim(bench, thread), busy });
+  const { address, buffer, attempts } = bench;
+  return start({ address, buffer, attempts, thread, incarnation: claim(bench, thread), busy });
 }
 
 function untilHeard({ heard }: Bench, connections: number): Promise<void> {
@@ -188,21 +192,26 @@ watching('marks only the incarnation that died, not the next thread at its index
 
 watching('reconnects to the current monitor until it has left', async () => {
   const bench = fresh();
-  let connections = 0;
+  const introduced: number[] = [];
   const server = createServer((socket) => {
-    connections++;
+    socket.once('data', (line) => introduced.push(JSON.parse(String(line)).thread));
     sockets.push(socket);
     socket.on('error', () => {});
   });
   await new Promise<void>((resolve) => server.listen(pathOf(bench), resolve));
-  const own = new MonitorConnection(bench.place, 2, claim(bench, 2));
-  for (let expected = 1; expected <= 3; expected++) {
-    await until('a connection', () => connections === expected);
-    if (expected < 3) sockets.pop()?.destroy();
+  // If the first thread reconnected after it had left, it would do so before the second thread reconnects.
+  for (const thread of [2, 3]) {
+    const own = new MonitorConnection(bench.place, thread, claim(bench, thread));
+    for (let expected = 1; expected <= 3; expected++) {
+      await until(
+        'a connection',
+        () => introduced.filter((one) => one === thread).length === expected,
+      );
+      if (expected < 3) sockets.pop()?.destroy();
+    }
+    own.leave();
   }
-  own.leave();
-  await sleep(QUIET_MS);
-  assert.is(connections, 3);
+  assert.equal(introduced, [2, 2, 2, 3, 3, 3]);
   server.close();
 });
 
@@ -253,7 +262,7 @@ watching(
     const bench = fresh();
     const { table } = bench;
     const victim = await watched(bench, 2);
-    await sleep(QUIET_MS);
+    await until('the first attempt to connect has failed', () => bench.attempts[0] > 1);
     assert.is(table.heartbeat(2), 0, 'no monitor listens yet');
     await watchThreads(bench.place);
     // The monitor runs on this event loop, which is blocked from the introduction until the death.

@@ -200,7 +200,8 @@ idle('runs a single loop on the event loop until the duty stops it', async () =>
   assert.is(loop.running, false);
   assert.is(loop.asleep, false);
   const { polls } = duty;
-  await new Promise((resolve) => setTimeout(resolve, 5));
+  bench.threads.wake(THREAD);
+  for (let tick = 0; tick < 10; tick++) await new Promise(setImmediate);
   assert.is(duty.polls, polls, 'polling has stopped');
 });
 

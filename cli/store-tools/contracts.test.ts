@@ -10,7 +10,11 @@ import {
   expectSame,
   ModelCaller,
 } from '../../tango-objects/testing/contract/object-contract.ts';
-import { LOCATIONS, LogLocations } from '../../tango-objects/testing/contract/places.ts';
+import {
+  atLocation,
+  LOCATIONS,
+  LogLocations,
+} from '../../tango-objects/testing/contract/places.ts';
 import { runStep, stepsOf } from '../../tango-objects/testing/contract/steps.ts';
 import { importStore } from './import-store.ts';
 
@@ -22,7 +26,7 @@ const places = new LogLocations();
 imports.after(() => places.close());
 
 for (const [i, place] of LOCATIONS.entries()) {
-  inLongRun(imports)(
+  atLocation(place, inLongRun(imports))(
     `imported objects keep matching their models, exported ${place}, SEED=${SEED}`,
     async () => {
       const objects = CONTRACTS.flatMap((contract) => {

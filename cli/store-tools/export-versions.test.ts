@@ -4,8 +4,8 @@ import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
-import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
-import { codeOf, OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
+import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
 import { importStore } from './import-store.ts';
 
 class Note extends TangoObject {

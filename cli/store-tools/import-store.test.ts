@@ -7,9 +7,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CHANGE_BYTES_MAX } from '../../runtime/objects/values/value-limits.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
-import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
-import { codeOf } from '../../tango-objects/testing/support/opened-logs.ts';
 import { type ImportOptions, importStore } from './import-store.ts';
 
 const imports = suite('import-store');

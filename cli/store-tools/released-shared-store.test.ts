@@ -10,10 +10,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
-import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
-import { codeOf } from '../../tango-objects/testing/support/opened-logs.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { verifyStore } from './verify-store.ts';
 

@@ -18,6 +18,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
@@ -272,26 +273,24 @@ function inShell(command: string): CommandResult {
   return { code: status, out: stdout, err: withoutProgress(stderr) };
 }
 
-if (existsSync('/dev/full')) {
-  commands('reports an output error, and exits with 1', () => {
-    const [full, closed] = [
-      inShell('$TANGOLOG export $STORE > /dev/full'),
-      // `true` has exited, so the pipe has no reader.
-      inShell('exec 3> >(true); wait $!; $TANGOLOG --version >&3'),
-    ];
-    const text = 'the output cannot be written: ';
-    assert.equal(full, {
-      code: 1,
-      out: '',
-      err: `${text}ENOSPC: no space left on device, write\n`,
-    });
-    assert.equal(closed, { code: 1, out: '', err: `${text}the reader closed the pipe\n` });
-    const { code, err } = inShell('$TANGOLOG export $STORE /dev/full');
-    assert.is(code, 1);
-    const reason = 'ENOSPC: no space left on device';
-    assert.is(err, `the file cannot be written: file=/dev/full: ${reason}\n`);
+onlyIf(existsSync('/dev/full'), commands)('reports an output error, and exits with 1', () => {
+  const [full, closed] = [
+    inShell('$TANGOLOG export $STORE > /dev/full'),
+    // `true` has exited, so the pipe has no reader.
+    inShell('exec 3> >(true); wait $!; $TANGOLOG --version >&3'),
+  ];
+  const text = 'the output cannot be written: ';
+  assert.equal(full, {
+    code: 1,
+    out: '',
+    err: `${text}ENOSPC: no space left on device, write\n`,
   });
-}
+  assert.equal(closed, { code: 1, out: '', err: `${text}the reader closed the pipe\n` });
+  const { code, err } = inShell('$TANGOLOG export $STORE /dev/full');
+  assert.is(code, 1);
+  const reason = 'ENOSPC: no space left on device';
+  assert.is(err, `the file cannot be written: file=/dev/full: ${reason}\n`);
+});
 
 commands('a .gz name or --gzip compresses an export, and import detects it', async () => {
   const file = join(folder, 'night.jsonl.gz');

@@ -2,9 +2,9 @@
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { LogLocations } from '../../tango-objects/testing/contract/places.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
-import { codeOf } from '../../tango-objects/testing/support/opened-logs.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';
 import { describeStore, inspectStore } from './inspect-store.ts';

@@ -5,10 +5,10 @@ import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
-import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import type { TangoSnapshot } from '../../tango-objects/tango-snapshot.ts';
-import { codeOf, OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
+import { OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
 import { importStore } from './import-store.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '64';

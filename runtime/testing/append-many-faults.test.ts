@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
-import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
+import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { errorOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
-import { ETCD_VERSION, EtcdCluster } from '../cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, withEtcd } from '../cluster/testing/etcd-cluster.ts';
 import { open } from '../open.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import type { Tango } from '../tango.ts';
@@ -48,16 +48,15 @@ const STORES: Record<string, (name: string) => Promise<OpenOptions>> = {
   disk: async (name) => ({ directory: join(folder, name) }),
   'disk, mailbox': async (name) => ({ directory: join(folder, name), link: 'mailbox' }),
   'shared store': async (name) => ({ directory: join(folder, name), processes: true }),
-};
-if (IS_LONG && ETCD_VERSION !== undefined) {
-  STORES.etcd = async (prefix) => {
+  etcd: async (prefix) => {
     etcd ??= await EtcdCluster.start();
     return { etcd: { endpoints: etcd.endpoints, prefix } };
-  };
-}
+  },
+};
 
 for (const [store, optionsOf] of someOf(Object.entries(STORES), 1)) {
-  faults(`competing calls survive close() and a restart: ${store}`, async () => {
+  const test = store === 'etcd' ? withEtcd(faults) : faults;
+  test(`competing calls survive close() and a restart: ${store}`, async () => {
     const options = await optionsOf(`restart ${store}`);
     const calls = await using(options, async ({ log }) => {
       const payloads = payloadsOf('a', 1500);
@@ -79,7 +78,7 @@ for (const [store, optionsOf] of someOf(Object.entries(STORES), 1)) {
     });
   });
 
-  faults(`a full log holds exactly the reported prefix: ${store}`, async () => {
+  test(`a full log holds exactly the reported prefix: ${store}`, async () => {
     const options = {
       ...(await optionsOf(`full ${store}`)),
       logBytes: 2 ** 19,
@@ -118,8 +117,9 @@ for (const link of someOf(['direct', 'mailbox'] as const, 1)) {
   );
 }
 
-if (STORES.etcd !== undefined) {
-  faults('calls keep their order when two connections to etcd compete', async () => {
+withEtcd(inLongRun(faults))(
+  'calls keep their order when two connections to etcd compete',
+  async () => {
     const options = await STORES.etcd('competing');
     await using(options, (first) =>
       using(options, async (second) => {
@@ -131,7 +131,7 @@ if (STORES.etcd !== undefined) {
         await checkLog(second, 'b', b);
       }),
     );
-  });
-}
+  },
+);
 
 faults.run();

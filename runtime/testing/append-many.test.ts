@@ -87,22 +87,20 @@ appendMany('appends copies of the payloads in order: cluster', async () => {
 
 for (const link of ['direct', 'mailbox'] as const) {
   appendMany(`reports the prefix that fits in a full log: ${link}`, () =>
-    using(
-      open({ link, logBytes: 2 ** 18, entryBytesMax: 4096, holeFillMs: 60_000 }),
-      async ({ log }) => {
-        const empty = new Uint8Array(0);
-        const invalid = await errorOf(log.appendMany([empty, new Uint8Array(4097)]));
-        assert.equal([invalid.code, invalid.index, log.tailSync()], ['ERR_ENTRY_TOO_LARGE', 1, 0]);
-        assert.is((await errorOf(log.appendMany(empty as never))).code, 'ERR_INVALID_ARGUMENT');
-        const { code, index, positions = [] } = await errorOf(log.appendMany(payloadsOf(9000)));
-        assert.equal(
-          [code, index, log.tailSync()],
-          ['ERR_LOG_FULL', positions.length, positions.length],
-        );
-        assert.ok(positions.length > 1000);
-        checkEntries(log, positions);
-      },
-    ),
+    using(open({ link, logBytes: 2 ** 18, entryBytesMax: 4096 }), async ({ log }) => {
+      const empty = new Uint8Array(0);
+      const invalid = await errorOf(log.appendMany([empty, new Uint8Array(4097)]));
+      assert.equal([invalid.code, invalid.index, log.tailSync()], ['ERR_ENTRY_TOO_LARGE', 1, 0]);
+      assert.is((await errorOf(log.appendMany(empty as never))).code, 'ERR_INVALID_ARGUMENT');
+      const { code, index, positions = [] } = await errorOf(log.appendMany(payloadsOf(9000)));
+      assert.equal([code, index], ['ERR_LOG_FULL', positions.length]);
+      // The log may also contain junk, because the positions of a writer that stalls are filled.
+      const stored: number[] = [];
+      for await (const { position } of log.entries()) stored.push(position);
+      assert.equal(stored, positions);
+      assert.ok(positions.length > 1000);
+      checkEntries(log, positions);
+    }),
   );
 
   appendMany(`stops when aborted, and completes before close() does: ${link}`, async () => {

@@ -81,11 +81,12 @@ inLongRun(waits)('are reported if only forgotten workers are waiting', async () 
 });
 
 inLongRun(waits)('keep their thread alive only while they wait', async () => {
-  const waiting = `setTimeout(() => console.log('meanwhile'), 200).unref();
+  const waiting = `const stop = new AbortController();
+    setTimeout(() => { console.log('meanwhile'); stop.abort(); }, 200).unref();
     process.once('beforeExit', () => console.log('nothing left to do'));
-    await tango.until(() => undefined, { signal: AbortSignal.timeout(400) }).catch(() => {});
-    console.log('over'); process.on('exit', () => console.log('end', performance.now() < 60_000));`;
-  assert.is(await output(waiting, 'end true'), 'meanwhile\nover\nnothing left to do\nend true\n');
+    await tango.until(() => undefined, { signal: stop.signal }).catch(() => {});
+    console.log('over'); process.on('exit', () => console.log('end'));`;
+  assert.is(await output(waiting, 'end\n'), 'meanwhile\nover\nnothing left to do\nend\n');
 });
 
 inLongRun(waits)('are not reported if something else may end them', async () => {

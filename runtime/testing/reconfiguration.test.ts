@@ -4,7 +4,7 @@
  */
 
 import { readdirSync } from 'node:fs';
-import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as turn } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../actors/log-memory.ts';
@@ -22,8 +22,6 @@ import { LINKS, openLight } from './in-thread-log.ts';
 
 const DEADLINE_MS = 20_000;
 const CLOSE_MS_MAX = 5000;
-/** Longer than a reconfiguration takes on an idle machine. */
-const LOCKED_MS = 100;
 const MIB = 1024 * 1024;
 const SMALL: OpenOptions = { logBytes: 4 * MIB, entryBytesMax: 256, attachMax: 4, holeFillMs: 20 };
 const [RED, BLUE] = [7, 8];
@@ -189,8 +187,20 @@ for (const link of LINKS) {
     assert.is(entry.kind, 'data');
     const { sequencer, layoutStore } = new LogMemory(tango.handle.buffers);
     assert.ok(sequencer.tryLock((entry as DataEntry).writer.thread));
+    // The client has its own instance of the class.
+    const prototype: typeof sequencer = Object.getPrototypeOf(sequencer);
+    const { tryLock } = prototype;
+    let attempts = 0;
+    prototype.tryLock = function (owner) {
+      attempts++;
+      return tryLock.call(this, owner);
+    };
     const asked = tango.log.reconfigure({ sequencer: 'none' });
-    await delay(LOCKED_MS);
+    try {
+      await until('a retry', () => attempts > 1 || layoutStore.latest()?.sequencer === 0);
+    } finally {
+      prototype.tryLock = tryLock;
+    }
     assert.is.not(layoutStore.latest()?.sequencer, 0);
     sequencer.unlock();
     assert.is((await asked).sequencer, 0);

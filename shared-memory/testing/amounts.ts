@@ -13,7 +13,7 @@ export const SHARE = Number(process.env.SHARE ?? 0);
 export const SEED = Number(process.env.SEED ?? process.env.FIRST_SEED ?? 1);
 
 /** A uvu suite, or a function that defines a test in one. */
-interface Define {
+export interface Define {
   (name: string, body: never): void;
   skip?(name: string, body: never): void;
 }

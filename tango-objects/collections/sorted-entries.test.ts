@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeKey } from '../../runtime/objects/values/object-key.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
-import { codeOf } from '../testing/support/opened-logs.ts';
 import { canonicalKey, compareKeys, normalizeKey } from './key-order.ts';
 import { SortedEntries } from './sorted-entries.ts';
 

@@ -1,7 +1,8 @@
 /** Tests counters, with two clients on one thread. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
 
 const MIB = 1024 * 1024;
 const MOST = Number.MAX_SAFE_INTEGER;

@@ -6,9 +6,10 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import type { TangoLedgers } from './tango-ledgers.ts';
 
 const KIB = 1024;

@@ -2,8 +2,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../tango.ts';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import type { TangoList } from './tango-list.ts';
 
 const lists = suite('list');

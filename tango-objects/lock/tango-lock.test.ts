@@ -8,11 +8,12 @@ import { FIRST_OBJECT_ID } from '../../runtime/objects/base/checkpoint-index.ts'
 import { containerName } from '../../runtime/objects/base/object-type.ts';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
 import { unblock } from '../../shared-memory/testing/block.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
 import type { LockWorkerConfig } from '../testing/sessions/lock-worker.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import { attachScripted, updateOf } from '../testing/support/scripted-tango.ts';
 import { LockQueues } from './lock-queues.ts';
 import { END_SESSION, LockTable, REQUEST } from './lock-table.ts';

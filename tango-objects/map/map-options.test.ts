@@ -3,8 +3,9 @@ import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../common/tango-error.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import type { MapOptions } from './map-options.ts';
 

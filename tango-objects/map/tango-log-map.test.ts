@@ -10,12 +10,13 @@ import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
 import { type ChurnMap, checkChurnValue, churn } from '../testing/support/churn-values.ts';
 import { heapBytes } from '../testing/support/heap-bytes.ts';
-import { codeOf, LINKS, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { LINKS, OpenedLogs } from '../testing/support/opened-logs.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -1,7 +1,8 @@
 /** Tests what the shared object contract does not cover for sorted maps: unusual keys and versions. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import type { RangeOptions } from './key-range.ts';
 
 const MIB = 1024 * 1024;

@@ -7,6 +7,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FIRST_OBJECT_ID } from '../../runtime/objects/base/checkpoint-index.ts';
 import { IS_LONG, inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { attach, type Tango } from '../tango.ts';
 import {
@@ -15,7 +16,7 @@ import {
   type QueueWorkerData,
   READY,
 } from '../testing/objects/queue-worker.ts';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import { feedOf } from '../testing/support/readers.ts';
 import { attachScripted, updateOf } from '../testing/support/scripted-tango.ts';
 import { TangoQueue } from './tango-queue.ts';

@@ -2,10 +2,11 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { TangoMap } from '../map/tango-map.ts';
 import type { Tango, UpgradeStep } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
 
 const test = withCaseFilter(suite('old steps and hidden names'));
 const logs = new OpenedLogs({ compaction: false });

@@ -1,13 +1,15 @@
 /** Kills a runner in the middle of a step that renames an object, in every storage location. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { withEtcd } from '../../runtime/cluster/testing/etcd-cluster.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import type { Tango, UpgradeStep } from '../tango.ts';
-import { LOCATIONS, LogLocations } from '../testing/contract/places.ts';
+import { atLocation, LOCATIONS, LogLocations } from '../testing/contract/places.ts';
 import { Peer } from '../testing/processes/peer.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
-import { codeOf, OpenedLogs } from '../testing/support/opened-logs.ts';
+import { OpenedLogs } from '../testing/support/opened-logs.ts';
 
 const WAIT_MS_MAX = 60_000;
 
@@ -51,7 +53,7 @@ async function expectUpgraded(tango: Tango): Promise<void> {
 }
 
 for (const place of LOCATIONS) {
-  const test = place === 'in memory' ? all : inLongRun(all);
+  const test = atLocation(place, place === 'in memory' ? all : inLongRun(all));
   test(`the step of a killed runner runs again ${place}`, async () => {
     const options = await places.newLog(place);
     const peer = place === 'in memory' ? Peer.inThread() : Peer.inProcess();
@@ -77,7 +79,7 @@ for (const place of LOCATIONS) {
   });
 }
 
-inLongRun(all)(
+withEtcd(inLongRun(all))(
   "a completed step with durability: 'later' survives a kill and a migration",
   async () => {
     const directory = places.newDirectory();
@@ -92,7 +94,6 @@ inLongRun(all)(
     assert.is(await killed.catch(({ code }) => code), 'EXITED');
     const tango = await logs.openWithThreads({ directory });
     await expectUpgraded(tango);
-    if (!LOCATIONS.includes('over etcd')) return;
     const { etcd } = await places.newLog('over etcd');
     await expectUpgraded(logs.add(await tango.migrate({ etcd: etcd! })));
   },

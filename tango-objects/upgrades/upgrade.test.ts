@@ -1,10 +1,11 @@
 /** Tests `tango.upgrade()` in memory. upgrade-places.test.ts covers the other locations, and kills. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { UpgradeStep } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
-import { codeOf, OpenedLogs, viewsOf } from '../testing/support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../testing/support/opened-logs.ts';
 
 const test = withCaseFilter(suite('upgrade'));
 const logs = new OpenedLogs({ compaction: false });

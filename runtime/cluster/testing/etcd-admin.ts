@@ -21,6 +21,7 @@ const COMPACT = method('KV/Compact', { revision: int(1), physical: bool(2) });
 const DEFRAGMENT = method('Maintenance/Defragment', {});
 const ENABLE = method('Auth/AuthEnable', {});
 const ADD_USER = method('Auth/UserAdd', { name: text(1), password: text(2) });
+const SET_PASSWORD = method('Auth/UserChangePassword', { name: text(1), password: text(2) });
 const ADD_ROLE = method('Auth/RoleAdd', { name: text(1) });
 const GRANT_ROLE = method('Auth/UserGrantRole', { user: text(1), role: text(2) });
 const PERMISSION = { type: int(1), key: bytes(2), rangeEnd: bytes(3) };
@@ -111,6 +112,11 @@ export class EtcdAdmin {
     await this.#call(GRANT, { name: user, permission });
     await this.#call(GRANT_ROLE, { user, role: user });
     await this.#call(ENABLE, {});
+  }
+
+  /** Invalidates the user's tokens as if they had expired. etcd does so whenever a password is set. */
+  async revokeTokens(user: string, password: string): Promise<void> {
+    await this.#client.call(SET_PASSWORD, { name: user, password });
   }
 
   close(): void {

@@ -59,8 +59,6 @@ async function strandAppend(
   link.hold();
   const append = appendText(log, text, 1);
   await until('it was sent', () => link.holds(text));
-  // The end of the request may arrive in a separate packet.
-  await new Promise((resolve) => setTimeout(resolve, 50));
   link.strand();
   then();
   return [append];

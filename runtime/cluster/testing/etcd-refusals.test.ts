@@ -294,7 +294,7 @@ inLongRun(test)(
       flags: [
         ...['--cert-file', server.cert, '--key-file', server.key],
         ...['--client-cert-auth', '--trusted-ca-file', ours.ca],
-        ...['--auth-token-ttl', '1', '--bcrypt-cost', '4'],
+        ...['--bcrypt-cost', '4'],
       ],
     });
     const { endpoints } = secure;
@@ -322,8 +322,9 @@ inLongRun(test)(
     const pem = { cert: readFileSync(client.cert, 'utf8'), key: readFileSync(client.key, 'utf8') };
     const { log, seen } = await opened({ open: () => openIn({ ...right, ...pem }) });
     await appendText(log, 'a');
-    // Long enough for tokens to expire.
-    await new Promise((resolve) => setTimeout(resolve, 2500));
+    const root = new EtcdAdmin({ ...tls, user: 'root', password: 'secret' });
+    await root.revokeTokens('me', 'secret');
+    root.close();
     const link = seen.batches.length;
     await appendText(log, 'b');
     assert.is(seen.batches.length, link + 1);

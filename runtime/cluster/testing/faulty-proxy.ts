@@ -1,5 +1,6 @@
 /** A TCP proxy between a test and its server that can drop data, break connections or delay requests. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
+import { FrameReader } from './http2-frames.ts';
 
 interface Held {
   readonly to: Socket;
@@ -51,8 +52,14 @@ export class FaultyProxy {
     this.#isHolding = true;
   }
 
+  /** Returns true if the held data includes a request that contains `text`, up to the end of the request. */
   holds(text: string): boolean {
-    return Buffer.concat(this.#held.map(({ bytes }) => bytes)).includes(text);
+    return [...new Set(this.#held.map(({ to }) => to))].some((socket) => {
+      const chunks = this.#held.filter(({ to }) => to === socket).map(({ bytes }) => bytes);
+      const frames = new FrameReader().read(Buffer.concat(chunks));
+      const request = frames.find(({ bytes }) => bytes.includes(text));
+      return frames.some(({ stream, endsData }) => endsData && stream === request?.stream);
+    });
   }
 
   /** Closes the client side of all connections but retains the held data. New connections work normally. */

@@ -10,7 +10,7 @@ import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/che
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { Tango } from '../../tango.ts';
 import { Lines } from '../support/lines.ts';
-import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
+import { forgetVerdicts, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { inFeed, inHistory, onNewClient } from '../support/readers.ts';
 import {
   attachScripted,
@@ -382,12 +382,16 @@ rules('a checkpoint that is overtaken while it reads is retried', async () => {
   const { tango, keeper, writer } = all;
   writer.hold(tango.log.tailSync());
   writer.write(updateOf(A, 1), updateOf(B, 1));
-  const afterMark = (): void => {
+  // The checkpointer collects offers after it has played its mark, and before it reads object b.
+  const { offers } = viewsOf(keeper).checkpointer;
+  const { collect } = offers;
+  offers.collect = (mark) => {
+    offers.collect = collect;
     // Only the other checkpoint covers this change, so its states cannot be reused.
     writer.write(updateOf(B, 1));
     overtake(all, 2);
+    return offers.collect(mark);
   };
-  keeper.aroundMark({ after: () => queueMicrotask(afterMark) });
   await keeper.forget(await keeper.checkpoint());
   await assertAllAgree(2, all);
 });

@@ -10,7 +10,7 @@ import { allocateTable, SharedTable } from '../../../shared-memory/shared-table.
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { idlePolls } from '../support/call-counts.ts';
+import { countCalls, idlePolls } from '../support/call-counts.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { NumberTable } from './number-table.ts';
 import type { TableWorkerData } from './shared-tables-worker.ts';
@@ -180,11 +180,12 @@ tables('no step of a rebase runs while a transaction uses the views', async () =
   await rebasesEnded(reader);
   numbers.all();
   assert.is(largeViews.running, 1);
-  const endMs = performance.now() + 200;
-  playback.speculatively(() => {
-    while (performance.now() < endMs) link.work();
+  await countCalls(playback, 'tryRunObjectCode', (attempts) => {
+    playback.speculatively(() => {
+      while (attempts() < 3 && steps === 0) link.work();
+    });
+    assert.is(steps, 0);
   });
-  assert.is(steps, 0);
   await rebasesEnded(tango);
   assert.is(steps, 1);
 });

@@ -3,9 +3,9 @@ import * as assert from 'uvu/assert';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
 import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../tango.ts';
-import { codeOf } from '../support/opened-logs.ts';
 
 const WAIT_MS = 60_000;
 const SIZES = { logBytes: 4 * 2 ** 20, actorThreads: 1 };

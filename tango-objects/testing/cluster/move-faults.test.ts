@@ -23,8 +23,6 @@ const WAIT_MS = 60_000;
 /** Longer than the timeout of an etcd call, so that the call fails. */
 const OUTAGE_MS = 1000;
 const TIMEOUT_MS = 600;
-/** A local etcd has executed a request within this time. */
-const SERVED_MS = 100;
 
 /** The etcd requests of a migration in order, each with a string that occurs only in that request. */
 const STEPS = {
@@ -52,8 +50,7 @@ class Fixture {
   }
 
   static async begin(...breaks: Break[]): Promise<Fixture> {
-    const served = () => delay(SERVED_MS);
-    return new Fixture(await BreakingProxy.to(etcd.endpoints[0], breaks, served));
+    return new Fixture(await BreakingProxy.to(etcd.endpoints[0], breaks));
   }
 
   get etcd() {

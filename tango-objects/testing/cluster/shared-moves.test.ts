@@ -12,7 +12,7 @@ import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { processOf } from '../../../shared-memory/process-table.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
-import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { Peer } from '../processes/peer.ts';
 import { idlePolls } from '../support/call-counts.ts';
@@ -61,7 +61,7 @@ async function incrementInPeer(options: OpenOptions): Promise<Peer> {
 
 /** Returns etcd options whose connection breaks at a request, and a promise for that moment. */
 async function breakingAt(at: string, arrives: boolean) {
-  const proxy = await BreakingProxy.to(etcd.endpoints[0], [{ at, arrives }], () => sleep(100));
+  const proxy = await BreakingProxy.to(etcd.endpoints[0], [{ at, arrives }]);
   proxies.push(proxy);
   return {
     proxy,

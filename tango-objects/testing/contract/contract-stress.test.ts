@@ -7,12 +7,12 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
+import { amount, onlyIf, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { killStress } from '../stress/kill-stress.ts';
 import type { ClientRecord } from '../stress/object-client.ts';
 import { findCallViolations, type PlannedContractCall } from './contract-client.ts';
 import { CONTRACTS } from './contracts.ts';
-import { LOCATIONS, LogLocations } from './places.ts';
+import { atLocation, LOCATIONS, LogLocations } from './places.ts';
 
 /** The number of rounds for each storage location. */
 const ROUNDS = amount('ROUNDS', { short: 0, long: 1 });
@@ -26,10 +26,10 @@ const places = new LogLocations();
 stress.after(() => places.close());
 
 /** A short run omits these tests unless `ROUNDS` is set. */
-const ifAny = ROUNDS > 0 ? stress : () => {};
+const ifAny = onlyIf(ROUNDS > 0, stress);
 
 for (const place of LOCATIONS) {
-  ifAny(
+  atLocation(place, ifAny)(
     `calls from four threads are linearizable despite kills, ${place}, rounds: ${ROUNDS}`,
     async () => {
       const log = await places.newLog(place);

@@ -10,7 +10,7 @@ import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { attach } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import { feedOf } from '../support/readers.ts';
-import { LOCATIONS, LogLocations } from './places.ts';
+import { atLocation, LOCATIONS, LogLocations } from './places.ts';
 
 const WAIT_MS_MAX = 60_000;
 const KEPT = { keepMs: 600_000, backoffMs: 1, jitter: 0.5 };
@@ -28,7 +28,7 @@ const places = new LogLocations();
 all.after(() => places.close());
 
 for (const place of LOCATIONS) {
-  const test = place === 'in memory' ? all : inLongRun(all);
+  const test = atLocation(place, place === 'in memory' ? all : inLongRun(all));
   test(`groups, limits and results survive a killed thread and a restart, ${place}`, async () => {
     const options = await places.newLog(place);
     const tango = await logs.openWithThreads(options);

@@ -19,7 +19,7 @@ import { CONTRACT_CASES, exportOf } from './contract-cases.ts';
 import { ContractFixture } from './contract-fixture.ts';
 import { CONTRACTS } from './contracts.ts';
 import { Caller, expectSame, ModelCaller } from './object-contract.ts';
-import { LOCATIONS, LogLocations } from './places.ts';
+import { atLocation, LOCATIONS, LogLocations } from './places.ts';
 import { runStep, stepsOf } from './steps.ts';
 
 const RUNS = Number(process.env.RUNS ?? 1);
@@ -52,7 +52,8 @@ const places = new LogLocations();
 all.after(() => places.close());
 
 for (const place of LOCATIONS.slice(1)) {
-  test(`objects satisfy their contracts ${place}, SEED=${SEED}`, async () => {
+  const inPlace = atLocation(place, test);
+  inPlace(`objects satisfy their contracts ${place}, SEED=${SEED}`, async () => {
     const fixture = await ContractFixture.open(await places.newLog(place));
     try {
       // Iterate over the cases first, so that the large values come last and are not in any checkpoint.
@@ -69,28 +70,32 @@ for (const place of LOCATIONS.slice(1)) {
     }
   });
 
-  test(`two clients alternate while one does not wait for the disk, ${place}, SEED=${SEED}`, async () => {
-    const clients = await places.twoClients(logs, place);
-    for (const contract of OBJECTS) {
-      const { name, options, calls } = contract;
-      const later = { ...contract, options: Object.assign({ durability: 'later' }, options) };
-      const callers = [
-        await Caller.open(later, clients[0], name),
-        await Caller.open(contract, clients[1], name),
-      ];
-      const steps = fc.sample(stepsOf(calls, 12), { seed: SEED, numRuns: 4 * RUNS }).flat();
-      let model = new ModelCaller(contract);
-      for (const [i, step] of steps.entries()) {
-        await clients[i % 2].sync();
-        expectSame(callers[i % 2].observe(), model.observe(), `${name} before step ${i}`);
-        model = await runStep(callers[i % 2], model, step);
+  inPlace(
+    `two clients alternate while one does not wait for the disk, ${place}, SEED=${SEED}`,
+    async () => {
+      const clients = await places.twoClients(logs, place);
+      for (const contract of OBJECTS) {
+        const { name, options, calls } = contract;
+        const later = { ...contract, options: Object.assign({ durability: 'later' }, options) };
+        const callers = [
+          await Caller.open(later, clients[0], name),
+          await Caller.open(contract, clients[1], name),
+        ];
+        const steps = fc.sample(stepsOf(calls, 12), { seed: SEED, numRuns: 4 * RUNS }).flat();
+        let model = new ModelCaller(contract);
+        for (const [i, step] of steps.entries()) {
+          await clients[i % 2].sync();
+          expectSame(callers[i % 2].observe(), model.observe(), `${name} before step ${i}`);
+          model = await runStep(callers[i % 2], model, step);
+        }
       }
-    }
-  });
+    },
+  );
 }
 
 for (const place of LOCATIONS) {
-  test(`a feed reports the time at which a cleared range was evaluated, ${place}`, async () => {
+  const inPlace = atLocation(place, test);
+  inPlace(`a feed reports the time at which a cleared range was evaluated, ${place}`, async () => {
     const [tango, other] = await places.twoClients(logs, place);
     const map = await tango.sortedMap<number, number>('map');
     const before = Date.now();
@@ -105,48 +110,61 @@ for (const place of LOCATIONS) {
     assert.equal([...(await other.sortedMap('map')).keys()], [2, 4]);
   });
 
-  test(`jobs and permits of killed threads pass to other threads, ${place}, SEED=${SEED}`, async () => {
-    const clients = await places.twoClients(logs, place);
-    const [tango, other] = clients;
-    const [jobs, tokens] = [await tango.jobs('jobs'), await tango.map<string, number[]>('tokens')];
-    const lock = await tango.lock('lock', { permits: PERMITS });
-    const keys = Array.from({ length: JOBS }, (_, i) => `job ${i}`).sort();
-    await Promise.all(keys.map((key) => jobs.add(0, { key, backoffMs: 1, retries: 1000 })));
-    const from = await tango.sync();
-    const heldJobs = await Promise.all(clients.map((one, seat) => killHolders(one, seat, keys)));
+  inPlace(
+    `jobs and permits of killed threads pass to other threads, ${place}, SEED=${SEED}`,
+    async () => {
+      const clients = await places.twoClients(logs, place);
+      const [tango, other] = clients;
+      const [jobs, tokens] = [
+        await tango.jobs('jobs'),
+        await tango.map<string, number[]>('tokens'),
+      ];
+      const lock = await tango.lock('lock', { permits: PERMITS });
+      const keys = Array.from({ length: JOBS }, (_, i) => `job ${i}`).sort();
+      await Promise.all(keys.map((key) => jobs.add(0, { key, backoffMs: 1, retries: 1000 })));
+      const from = await tango.sync();
+      const heldJobs = await Promise.all(clients.map((one, seat) => killHolders(one, seat, keys)));
 
-    const otherJobs = await other.jobs('jobs');
-    await otherJobs.add('fails', { key: 'fails', retries: 1, backoffMs: 1 });
-    await tango.sync();
-    const work = jobs.work(async (job) => {
-      if (job.data === 'fails') throw new Error('as always');
-      await using hold = await lock.acquire();
-      await tango.transact(() => {
-        tokens.updateSync(job.key, (before = []) => [...before, hold.token]);
-        job.finishSync();
+      const otherJobs = await other.jobs('jobs');
+      await otherJobs.add('fails', { key: 'fails', retries: 1, backoffMs: 1 });
+      await tango.sync();
+      const work = jobs.work(async (job) => {
+        if (job.data === 'fails') throw new Error('as always');
+        await using hold = await lock.acquire();
+        await tango.transact(() => {
+          tokens.updateSync(job.key, (before = []) => [...before, hold.token]);
+          job.finishSync();
+        });
       });
-    });
-    await until('all jobs have finished', () => tokens.size === JOBS && jobs.stats().failed === 1);
-    await jobs.drain();
-    await until('all permits are free', () => lock.holders.length + lock.waiting === 0);
-    const used = [...tokens.values()].flat();
-    assert.equal([used.length, new Set(used).size], [JOBS, JOBS], 'once each, with its own token');
-    await other.sync();
-    assert.equal(otherJobs.stats(), { waiting: 0, running: 0, failed: 1, lateMs: 0 });
+      await until(
+        'all jobs have finished',
+        () => tokens.size === JOBS && jobs.stats().failed === 1,
+      );
+      await jobs.drain();
+      await until('all permits are free', () => lock.holders.length + lock.waiting === 0);
+      const used = [...tokens.values()].flat();
+      assert.equal(
+        [used.length, new Set(used).size],
+        [JOBS, JOBS],
+        'once each, with its own token',
+      );
+      await other.sync();
+      assert.equal(otherJobs.stats(), { waiting: 0, running: 0, failed: 1, lateMs: 0 });
 
-    const reported = (await feedOf(other, 'jobs', from)) as JobChange[];
-    assert.equal(reported.flatMap((one) => ('finish' in one ? one.finish : [])).sort(), keys);
-    const back = reported.flatMap((one) => ('giveBack' in one ? one.giveBack : []));
-    for (const { key, position } of heldJobs.flat()) {
-      const past = await other.at(position);
-      const running = (await past.object(TangoJobs, 'jobs')).list('running');
-      assert.ok(running.some((job) => job.key === key) && back.includes(key), key);
-      const { length } = (await past.object(TangoLock, 'lock')).holders;
-      assert.ok(length >= 1 && length <= PERMITS, `holders: ${length}`);
-    }
-    await logs.close();
-    await work;
-  });
+      const reported = (await feedOf(other, 'jobs', from)) as JobChange[];
+      assert.equal(reported.flatMap((one) => ('finish' in one ? one.finish : [])).sort(), keys);
+      const back = reported.flatMap((one) => ('giveBack' in one ? one.giveBack : []));
+      for (const { key, position } of heldJobs.flat()) {
+        const past = await other.at(position);
+        const running = (await past.object(TangoJobs, 'jobs')).list('running');
+        assert.ok(running.some((job) => job.key === key) && back.includes(key), key);
+        const { length } = (await past.object(TangoLock, 'lock')).holders;
+        assert.ok(length >= 1 && length <= PERMITS, `holders: ${length}`);
+      }
+      await logs.close();
+      await work;
+    },
+  );
 }
 
 /**

@@ -1,17 +1,18 @@
 /** The storage locations of a log, and the options that open a new log in each. */
 
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, withEtcd } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import type { Define } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { attach, type Tango } from '../../tango.ts';
 import type { OpenedLogs } from '../support/opened-logs.ts';
 
-export const LOCATIONS = [
-  'in memory',
-  'on disk',
-  'in a shared directory',
-  ...(ETCD_VERSION === undefined ? [] : ['over etcd']),
-];
+export const LOCATIONS = ['in memory', 'on disk', 'in a shared directory', 'over etcd'];
+
+/** Defines a test for one location. The test is skipped if the location needs etcd and etcd is missing. */
+export function atLocation<Suite extends Define>(place: string, tests: Suite): Suite {
+  return place === 'over etcd' ? withEtcd(tests) : tests;
+}
 
 export class LogLocations {
   etcd: EtcdCluster | undefined;

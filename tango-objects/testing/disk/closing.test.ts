@@ -7,7 +7,7 @@ import { JOURNAL_ENDED } from '../../../actors/sequencer.ts';
 import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
-import { sleep, until } from '../../../shared-memory/testing/within.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { attach, open, type Tango } from '../../tango.ts';
 import { idlePolls } from '../support/call-counts.ts';
@@ -54,8 +54,10 @@ closing('close() waits for a disk that takes seconds', async () => {
   const tango = await openLater();
   const release = await blockWrites(tango);
   await write(tango);
+  // The journal's thread handles these requests in order, so the long stall begins when the short one ends.
+  const shortStall = tango.stall('journal', 1);
   void tango.stall('journal', SLOW_SYNC_MS);
-  await sleep(100);
+  await shortStall;
   release();
   await tango.close();
   assert.is(await storedChanges(), CHANGES);

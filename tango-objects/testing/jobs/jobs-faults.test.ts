@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
+import { withEtcd } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { FaultyProxy } from '../../../runtime/cluster/testing/faulty-proxy.ts';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
@@ -19,7 +20,7 @@ import { until, within } from '../../../shared-memory/testing/within.ts';
 import { classOfLine } from '../../export/classes.ts';
 import type { Job } from '../../jobs/job.ts';
 import type { Tango } from '../../tango.ts';
-import { LOCATIONS, LogLocations } from '../contract/places.ts';
+import { LogLocations } from '../contract/places.ts';
 import { idlePolls } from '../support/call-counts.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { heartbeats, LINKS, OpenedLogs } from '../support/opened-logs.ts';
@@ -30,6 +31,7 @@ const DAY = 86_400_000;
 
 const test = withCaseFilter(suite('jobs with faults'));
 const longTest = inLongRun(test);
+const etcdTest = withEtcd(longTest);
 const logs = new OpenedLogs({ logBytes: 2 ** 23, actorThreads: 1 });
 const places = new LogLocations();
 const threads: JobThread[] = [];
@@ -144,50 +146,53 @@ for (const link of LINKS) {
       const key = await otherJobs.add('x');
       const stop = new AbortController();
       let [isDeleted, isLate] = [false, false];
-      const work = jobs.work(() => void (isLate = isDeleted), { signal: stop.signal });
+      const run = ({ data }: Job<unknown>): void => {
+        if (data === 'last') stop.abort();
+        else isLate = isDeleted;
+      };
+      const work = jobs.work(run, { signal: stop.signal });
       for (let i = 0; i < steps; i++) await undefined;
       isDeleted = otherJobs.deleteSync(key);
-      await sleep(2);
-      stop.abort();
-      await work;
+      // Jobs run one at a time and in order, so the first take is over when this job runs.
+      await otherJobs.add('last');
+      await within(TIMEOUT_MS, 'the last job', work);
+      assert.is(jobs.stats().waiting, 0);
       assert.not(isLate, `after ${steps} steps`);
     }
   });
 }
 
-if (LOCATIONS.includes('over etcd')) {
-  longTest('a job is aborted when another process deletes it', async () => {
-    const options = await places.newLog('over etcd');
-    const [one, other] = [await logs.openWithThreads(options), await logs.openWithThreads(options)];
-    const key = await (await one.jobs('jobs')).add('x');
-    const signal = await hold(one);
-    await other.sync();
-    assert.ok(await (await other.jobs('jobs')).delete(key));
-    await until('the abort', () => signal.aborted);
-  });
+etcdTest('a job is aborted when another process deletes it', async () => {
+  const options = await places.newLog('over etcd');
+  const [one, other] = [await logs.openWithThreads(options), await logs.openWithThreads(options)];
+  const key = await (await one.jobs('jobs')).add('x');
+  const signal = await hold(one);
+  await other.sync();
+  assert.ok(await (await other.jobs('jobs')).delete(key));
+  await until('the abort', () => signal.aborted);
+});
 
-  longTest('a job is aborted while its process is cut off, and runs again afterwards', async () => {
-    const { etcd } = await places.newLog('over etcd');
-    const link = await FaultyProxy.to(etcd!.endpoints[0]);
-    try {
-      const options = { etcd: { ...etcd!, endpoints: [link.url] }, sessionTimeoutMs: 2000 };
-      const tango = await logs.openWithThreads(options);
-      const jobs = await tango.jobs('jobs');
-      await jobs.add('x', { backoffMs: 1 });
-      const signals: AbortSignal[] = [];
-      void jobs.work(({ signal }) => (signals.push(signal) === 1 ? once(signal, 'abort') : 0));
-      await until('the job has begun', () => signals.length === 1);
-      link.cut();
-      await until('the abort', () => signals[0].aborted);
-      assert.is(signals[0].reason.code, 'ERR_SESSION_EXPIRED');
-      link.restore();
-      await until('the job is done', () => signals.length > 1 && jobs.stats().running === 0);
-      await tango.close();
-    } finally {
-      await link.close();
-    }
-  });
-}
+etcdTest('a job is aborted while its process is cut off, and runs again afterwards', async () => {
+  const { etcd } = await places.newLog('over etcd');
+  const link = await FaultyProxy.to(etcd!.endpoints[0]);
+  try {
+    const options = { etcd: { ...etcd!, endpoints: [link.url] }, sessionTimeoutMs: 2000 };
+    const tango = await logs.openWithThreads(options);
+    const jobs = await tango.jobs('jobs');
+    await jobs.add('x', { backoffMs: 1 });
+    const signals: AbortSignal[] = [];
+    void jobs.work(({ signal }) => (signals.push(signal) === 1 ? once(signal, 'abort') : 0));
+    await until('the job has begun', () => signals.length === 1);
+    link.cut();
+    await until('the abort', () => signals[0].aborted);
+    assert.is(signals[0].reason.code, 'ERR_SESSION_EXPIRED');
+    link.restore();
+    await until('the job is done', () => signals.length > 1 && jobs.stats().running === 0);
+    await tango.close();
+  } finally {
+    await link.close();
+  }
+});
 
 longTest('a thread keeps its job when it loses its session', async () => {
   const tango = await logs.openWithThreads({ sessionTimeoutMs: 100 });
@@ -250,8 +255,9 @@ test('isolated jobs run alone although other jobs keep coming', async () => {
   await thread.waitForMessage('begun', 2);
   let active = 0;
   let beside = 0;
+  let overlaps = 0;
   const run = async ({ data }: Job<string>): Promise<void> => {
-    active++;
+    if (++active > 1) overlaps++;
     if (data === 'ordinary') await jobs.add('ordinary');
     await sleep(3);
     if (data === 'waits') beside += active - 1;
@@ -266,7 +272,8 @@ test('isolated jobs run alone although other jobs keep coming', async () => {
     () => ![...jobs.list('waiting'), ...jobs.list('running')].some(isLeft),
   );
   assert.equal([beside, jobs.stats().failed], [0, 0]);
-  await until('concurrency is back', () => active > 1);
+  overlaps = 0;
+  await until('concurrency is back', () => overlaps > 0);
   await tango.close();
   await work;
 });

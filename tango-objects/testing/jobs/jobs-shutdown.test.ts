@@ -3,24 +3,25 @@
  * one.
  */
 import { once } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { withEtcd } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { LOCATIONS, LogLocations } from '../contract/places.ts';
+import { atLocation, LogLocations } from '../contract/places.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { type Behaviour, JobThread } from './job-threads.ts';
 
 const TIMEOUT_MS = 20_000;
 const TASKS = new URL('./job-threads.js', import.meta.url);
-const HAS_ETCD = LOCATIONS.includes('over etcd');
 
 const test = withCaseFilter(suite('jobs at shutdown'));
 const longTest = inLongRun(test);
+const etcdTest = withEtcd(longTest);
 const logs = new OpenedLogs({ logBytes: 2 ** 23, actorThreads: 1 });
 const places = new LogLocations();
 const threads: JobThread[] = [];
@@ -57,11 +58,12 @@ async function outcome(tango: Tango, name = 'jobs'): Promise<[attempts: number[]
 const STORES: [name: string, place: string, options: OpenOptions][] = [
   ['on disk', 'on disk', { link: 'direct' }],
   ['with durability later', 'on disk', { link: 'mailbox', durability: 'later' }],
+  ['over etcd', 'over etcd', {}],
 ];
-if (HAS_ETCD) STORES.push(['over etcd', 'over etcd', {}]);
 
 for (const [name, place, more] of STORES) {
-  const inRun = name === 'on disk' ? test : longTest;
+  const inLong = atLocation(place, longTest);
+  const inRun = name === 'on disk' ? test : inLong;
   inRun(`the owner's close releases the jobs of waiting and blocked threads, ${name}`, async () => {
     const options = { ...(await places.newLog(place)), ...more };
     const tango = await logs.openWithThreads(options);
@@ -81,7 +83,7 @@ for (const [name, place, more] of STORES) {
     }
   });
 
-  longTest(
+  inLong(
     `the owner's close costs no attempt while other clients are taking jobs, ${name}`,
     async () => {
       const options = { ...(await places.newLog(place)), ...more };
@@ -114,7 +116,8 @@ for (const link of LINKS) {
         return once(signal, 'abort');
       });
       for (let i = 0; i < Math.min(steps, 20); i++) await undefined;
-      if (steps > 20) await sleep(steps - 20);
+      // After 20 microtasks, each further step doubles the number of event-loop ticks.
+      for (let i = 1; i < 2 ** (steps - 20) && signals.length === 0; i++) await setImmediate();
       starts = signals.length;
       await client.close();
       await within(TIMEOUT_MS, 'the end of the work', work);
@@ -257,35 +260,33 @@ test('a crash counts after a migration has failed', async () => {
   assert.equal(await outcome(tango), [[], 1]);
 });
 
-if (HAS_ETCD) {
-  longTest('a migration costs no attempt in any thread', async () => {
-    const tango = await logs.openWithThreads(await places.newLog('on disk'));
-    await add(tango, ['waits', 'waits']);
-    const thread = await start(tango);
-    let signal: AbortSignal | undefined;
-    const work = (await tango.jobs('jobs')).work((job) => once((signal = job.signal), 'abort'));
-    await until('the job has begun', () => signal !== undefined);
-    const { etcd } = await places.newLog('over etcd');
-    const moved = logs.add(await tango.migrate({ etcd: etcd! }));
-    await within(TIMEOUT_MS, 'the end of the work', work);
-    await thread.waitForMessage('ended');
-    assert.equal([signal?.reason.code, thread.messages[1]], ['ERR_CLOSED', 'ERR_CLOSED']);
-    assert.equal(await outcome(moved), [[0, 0], 0]);
-  });
+etcdTest('a migration costs no attempt in any thread', async () => {
+  const tango = await logs.openWithThreads(await places.newLog('on disk'));
+  await add(tango, ['waits', 'waits']);
+  const thread = await start(tango);
+  let signal: AbortSignal | undefined;
+  const work = (await tango.jobs('jobs')).work((job) => once((signal = job.signal), 'abort'));
+  await until('the job has begun', () => signal !== undefined);
+  const { etcd } = await places.newLog('over etcd');
+  const moved = logs.add(await tango.migrate({ etcd: etcd! }));
+  await within(TIMEOUT_MS, 'the end of the work', work);
+  await thread.waitForMessage('ended');
+  assert.equal([signal?.reason.code, thread.messages[1]], ['ERR_CLOSED', 'ERR_CLOSED']);
+  assert.equal(await outcome(moved), [[0, 0], 0]);
+});
 
-  longTest('a process that closes leaves the jobs of other processes alone', async () => {
-    const options = await places.newLog('over etcd');
-    const [one, other] = [await logs.openWithThreads(options), await logs.openWithThreads(options)];
-    await add(one, ['waits', 'waits']);
-    await other.sync();
-    const [, staying] = [await start(one), await start(other)];
-    await one.close();
-    await other.sync();
-    const jobs = await other.jobs('jobs');
-    assert.equal([jobs.list('waiting')[0].attempt, jobs.stats().running], [0, 1]);
-    assert.equal(staying.messages, ['begun']);
-  });
-}
+etcdTest('a process that closes leaves the jobs of other processes alone', async () => {
+  const options = await places.newLog('over etcd');
+  const [one, other] = [await logs.openWithThreads(options), await logs.openWithThreads(options)];
+  await add(one, ['waits', 'waits']);
+  await other.sync();
+  const [, staying] = [await start(one), await start(other)];
+  await one.close();
+  await other.sync();
+  const jobs = await other.jobs('jobs');
+  assert.equal([jobs.list('waiting')[0].attempt, jobs.stats().running], [0, 1]);
+  assert.equal(staying.messages, ['begun']);
+});
 
 test('drain() rejects, and an idle work() resolves, when the owner closes', async () => {
   const tango = await logs.open();

@@ -19,7 +19,7 @@ import {
 } from '../../jobs/queue-state.ts';
 import { moveStart, StartPermit } from '../../jobs/start-permit.ts';
 import type { TangoJobs } from '../../jobs/tango-jobs.ts';
-import { LOCATIONS, LogLocations } from '../contract/places.ts';
+import { atLocation, LOCATIONS, LogLocations } from '../contract/places.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
@@ -53,7 +53,7 @@ async function fill(jobs: TangoJobs, count: number): Promise<TangoJobs> {
 
 for (const place of LOCATIONS) {
   for (const periods of [0.9, 2.5]) {
-    const inPlace = place === 'in memory' ? test : inLongRun(test);
+    const inPlace = atLocation(place, place === 'in memory' ? test : inLongRun(test));
     inPlace(`counts late starts after a stall of ${periods} periods, ${place}`, async () => {
       const options = await places.newLog(place);
       const tango = await logs.openWithThreads(options);

@@ -12,7 +12,7 @@ import { findCallViolations } from '../contract/contract-client.ts';
 import { ContractFixture } from '../contract/contract-fixture.ts';
 import { CONTRACTS } from '../contract/contracts.ts';
 import { Caller } from '../contract/object-contract.ts';
-import { LOCATIONS, LogLocations } from '../contract/places.ts';
+import { atLocation, LOCATIONS, LogLocations } from '../contract/places.ts';
 import { killStress } from '../stress/kill-stress.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { expectTableEvents, rebased, setTableThreshold } from './observed-tables.ts';
@@ -30,12 +30,13 @@ contracts.after(() => places.close());
 
 for (const place of IS_LONG ? LOCATIONS : LOCATIONS.slice(0, 1)) {
   const isInMemory = place === LOCATIONS[0];
+  const test = atLocation(place, contracts);
   // Each of these cases creates about a hundred objects.
   const cases = Object.entries(CONTRACT_CASES).filter(
     ([name]) => (IS_LONG && isInMemory) || !/values|conflicts/.test(name),
   );
   for (const contract of OBJECTS) {
-    contracts(`${contract.name} satisfies its contract ${place}, SEED=${SEED}`, async () => {
+    test(`${contract.name} satisfies its contract ${place}, SEED=${SEED}`, async () => {
       const fixture = await ContractFixture.open(await places.newLog(place));
       let previous: string | undefined;
       fixture.beforeStep = async ({ tango, name, object }) => {

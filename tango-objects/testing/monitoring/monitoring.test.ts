@@ -7,7 +7,7 @@ import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster, withEtcd } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { Copies } from '../../../runtime/objects/history/copies.ts';
@@ -56,10 +56,11 @@ async function opened(place: string, link: 'direct' | 'mailbox'): Promise<[Tango
 function testAllBackends(name: string, body: (tango: Tango, other: Tango) => Promise<void>): void {
   // On disk and over etcd, consecutive tests alternate between the two links.
   const durableLink = ++placed % 2 === 0 ? 'direct' : 'mailbox';
-  for (const place of ['memory', 'disk', ...(ETCD_VERSION === undefined ? [] : ['etcd'])]) {
+  for (const place of ['memory', 'disk', 'etcd']) {
+    const test = place === 'etcd' ? withEtcd(cases) : cases;
     for (const link of ['direct', 'mailbox'] as const) {
       if (place !== 'memory' && link !== durableLink) continue;
-      cases(`${name}: ${place}, ${link}`, async () => {
+      test(`${name}: ${place}, ${link}`, async () => {
         await within(TIMEOUT_MS, name, body(...(await opened(place, link))));
       });
       if (!IS_LONG) return;

@@ -2,11 +2,11 @@
 
 import * as assert from 'uvu/assert';
 import type { Random } from '../../../actors/simulation/random.ts';
-import { ETCD_VERSION } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { withEtcd } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import type { MapChange } from '../../base/change-types.ts';
-import { LOCATIONS, LogLocations } from '../contract/places.ts';
+import { atLocation, LOCATIONS, LogLocations } from '../contract/places.ts';
 import { moduleUrl } from '../processes/peer.ts';
 import type { PeerScope } from '../processes/peer-worker.ts';
 import { changesOf, MAP_KINDS, openMap } from '../support/map-kinds.ts';
@@ -53,7 +53,7 @@ function checkWindows(changes: readonly MapChange[]): void {
 }
 
 for (const place of LOCATIONS.filter((place) => place !== 'in a shared directory')) {
-  inLongRun(stress)(
+  atLocation(place, inLongRun(stress))(
     `each entry expires once while threads are killed, ${place}, SEED=${SEED}`,
     async () => {
       const clients = await places.twoClients(logs, place);
@@ -78,25 +78,23 @@ for (const place of LOCATIONS.filter((place) => place !== 'in a shared directory
   );
 }
 
-if (ETCD_VERSION !== undefined) {
-  inLongRun(stress)('reading an expired entry does not wait for etcd', async () => {
-    const [tango, other] = await places.twoClients(logs, 'over etcd');
-    const [map, same] = [await openMap(tango, 'map'), await openMap(other, 'map')];
-    await map.set('a', 1, { ttlMs: 3_600_000 });
-    await other.sync();
-    const { now } = Date;
-    places.etcd?.members[0].pause();
-    try {
-      Date.now = () => now() + 3_600_000;
-      assert.is(map.get('a'), undefined);
-      Date.now = now;
-      assert.equal([map.get('a'), map.size], [undefined, 1]);
-    } finally {
-      Date.now = now;
-      places.etcd?.members[0].resume();
-    }
-    await until('the fastest clock has decided', () => !same.has('a'));
-  });
-}
+withEtcd(inLongRun(stress))('reading an expired entry does not wait for etcd', async () => {
+  const [tango, other] = await places.twoClients(logs, 'over etcd');
+  const [map, same] = [await openMap(tango, 'map'), await openMap(other, 'map')];
+  await map.set('a', 1, { ttlMs: 3_600_000 });
+  await other.sync();
+  const { now } = Date;
+  places.etcd?.members[0].pause();
+  try {
+    Date.now = () => now() + 3_600_000;
+    assert.is(map.get('a'), undefined);
+    Date.now = now;
+    assert.equal([map.get('a'), map.size], [undefined, 1]);
+  } finally {
+    Date.now = now;
+    places.etcd?.members[0].resume();
+  }
+  await until('the fastest clock has decided', () => !same.has('a'));
+});
 
 stress.run();

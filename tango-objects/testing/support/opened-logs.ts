@@ -15,7 +15,6 @@ import { withCaseFilter } from './case-filter.ts';
 
 const DISK_DURABILITY = process.env.KEPT as OpenOptions['durability'];
 
-export { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 export { LINKS };
 
 export class OpenedLogs {

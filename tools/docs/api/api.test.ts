@@ -3,11 +3,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { withEtcd } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { ROOT } from '../test-pages.ts';
 import { examplesOf } from './markdown.ts';
 import { anchorOf, renderPages } from './pages.ts';
 import { type Documentable, documentables, readApi } from './read-api.ts';
-import { runExamples } from './run-examples.ts';
+import { runExamples, usesEtcd } from './run-examples.ts';
 
 const FILES = new RegExp(process.env.FILES ?? '');
 
@@ -34,12 +35,19 @@ api('has a doc comment for every export, member and option', () => {
   assertNone(undocumented.map(({ place, name }) => `${place}: ${name} has no doc comment`).sort());
 });
 
-api('has examples that run and print what they claim', async () => {
+async function checkExamples(isForEtcd: boolean): Promise<void> {
   const examples = declarations.flatMap(({ place, name, comment }) =>
     examplesOf(comment).map((text) => ({ label: `${place}: example of ${name}`, text })),
   );
-  assertNone(await runExamples(examples));
-});
+  const chosen = examples.filter((example) => usesEtcd(example) === isForEtcd);
+  assert.ok(chosen.length > 0 || process.env.FILES !== undefined, 'no example was found');
+  assertNone(await runExamples(chosen));
+}
+
+api('has examples that run and print what they claim', () => checkExamples(false));
+withEtcd(api)('has examples for etcd that run and print what they claim', () =>
+  checkExamples(true),
+);
 
 api('has a unique anchor for every heading', () => {
   for (const text of pages.values()) {

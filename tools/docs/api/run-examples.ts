@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ETCD_VERSION, EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import { EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { needsEtcd, onThisMachine, type Program, programsOf, unmetClaim } from '../programs.ts';
 
 export interface Example {
@@ -25,7 +25,11 @@ const CLOSE = "\n;if (typeof tango !== 'undefined') await tango.close();\n";
 /** The line that examples-worker.ts prints after each example. */
 const END_OF_EXAMPLE = /^@@ (passed|failed)\n/m;
 
-/** Returns a message for each example that fails. Examples that need etcd run only if it is installed. */
+export function usesEtcd({ text }: Example): boolean {
+  return programsOf(text).some(needsEtcd);
+}
+
+/** Returns a message for each example that fails. */
 export async function runExamples(examples: readonly Example[]): Promise<string[]> {
   const failures: string[] = [];
   const programs: (Program & Example)[] = [];
@@ -33,7 +37,7 @@ export async function runExamples(examples: readonly Example[]): Promise<string[
     const [program, ...others] = programsOf(text);
     if (program === undefined || others.length > 0 || !/^```js$/m.test(text)) {
       failures.push(`${label}: an example must contain exactly one js code fence`);
-    } else if (!needsEtcd(program) || ETCD_VERSION !== undefined) {
+    } else {
       programs.push({ ...program, label });
     }
   }
