@@ -1,4 +1,4 @@
-/** The workloads for which checkpoints and the value codec are tuned. The tuned code names its row. */
+/** The workloads for which checkpoints, playback and encoding are tuned. The tuned code names its row. */
 import { once } from 'node:events';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
 import { attach, open, type Tango, TangoObject } from '../../../index.ts';
@@ -10,7 +10,8 @@ const parameters = { changes: { quick: KEYS, full: 100 * KEYS } } as const;
 export const experiment: Experiment<typeof parameters> = {
   name: 'checkpoints',
   title: 'Checkpoints and encoding',
-  description: 'The cost of checkpoints, of object values, and of changes near the data limit.',
+  description:
+    'The cost of checkpoints, of playback, of encoded values, and of changes near the data limit.',
   parameters,
   async run({ changes }, report) {
     for (const [name, measure] of Object.entries(ROWS)) {
@@ -23,14 +24,53 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-/** Each row resolves to nanoseconds: per change, except for the pause. */
+/** Each row resolves to nanoseconds: per call or change, except for the pause. */
 const ROWS: Record<string, (changes: number) => Promise<number>> = {
   'set, two threads on separate maps': separateMaps,
+  async 'get, array keys'(changes) {
+    await using tango = await open({ compaction: false });
+    const map = await tango.map('m');
+    await fill({ set: (key, value) => map.set(['user', key], value) }, KEYS, KEYS, Number);
+    return await nsEach(5 * changes, async () => {
+      for (let n = 0; n < 5 * changes; n++) map.get(['user', n % KEYS]);
+    });
+  },
   async 'played, object values'(changes) {
     await using tango = await open({ compaction: false });
     await fill(await tango.map('m'), changes, KEYS, recordOf);
     await using other = await attach(tango.handle);
     return await nsEach(changes, () => other.map('m'));
+  },
+  async 'played, many maps'(changes) {
+    await using tango = await open({ compaction: false });
+    await using other = await attach(tango.handle);
+    const names = Array.from({ length: Math.ceil(changes / 40) }, (_, n) => `m${n}`);
+    const maps = await Promise.all(names.map((name) => tango.map(name)));
+    const views = await Promise.all(names.map((name) => other.map(name)));
+    // With so few changes per map, playing them is faster than restoring the checkpoint.
+    const count = 6 * maps.length;
+    for (let n = 0; n < count; n++) maps[n % maps.length].setSync(0, n);
+    await tango.checkpoint();
+    return await nsEach(count, async () => views[0].get(0));
+  },
+  async 'played, commits that read another map'(changes) {
+    await using tango = await open({ compaction: false });
+    await using other = await attach(tango.handle);
+    const [read, written, rival] = [
+      await tango.map('a'),
+      await tango.map('b'),
+      await other.map('a'),
+    ];
+    const count = changes / 5;
+    for (let n = 0; n < count; n++) {
+      tango.transactSync(() => {
+        written.setSync(n % KEYS, read.has('absent'));
+        // Put an entry of the first map between the snapshot and the commit.
+        rival.setSync(0, n);
+      });
+    }
+    await using reader = await attach(tango.handle);
+    return await nsEach(count, () => reader.map('b'));
   },
   async 'longest pause, values in the log'(changes) {
     await using tango = await open({ compaction: false });
