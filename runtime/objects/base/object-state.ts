@@ -35,7 +35,11 @@ const VERSION_BYTES = 4;
 const TABLE_HEADER_BYTES = 8;
 const LOWEST_BYTES = 8;
 const LENGTH_BYTES = 4;
-/** How many references encodeFrozen() scans before it emits an empty piece, so the caller can yield. */
+/**
+ * How many references encodeFrozen() scans before it emits an empty piece, so the caller can yield. The scan
+ * is a long task, and must run in slices (life-cycles.md#general-design-decisions).
+ * Benchmark: `tangolog bench checkpoints`, row "longest pause, values in the log".
+ */
 const REFERENCES_PER_STEP = 1024;
 const EMPTY_PIECE = new Uint8Array(0);
 

@@ -24,7 +24,8 @@ export const TYPICAL_POSITION = 2 ** 20;
 const RECORD_HEADER_BYTES = 17;
 /**
  * elementSize() assumes that elements share at most this many bytes of property names. A longer list of names
- * is probably data, as in a dictionary, and differs between elements.
+ * is probably data, as in a dictionary, and differs between elements. Such a list must count toward the
+ * data limit (protocol.md#limit).
  */
 const SHARED_NAMES_BYTES_MAX = 256;
 

@@ -12,6 +12,10 @@
  * compaction to be due. While the fast path is closed, the outbox uses its slow path.
  *
  * For the gain, see `tangolog bench plain-loops`, row "setSync".
+ *
+ * Three shortcuts gain a fifth together, in the rows "setSync" and "transaction", so measure them together:
+ * a blocking change bypasses the queue (Outbox.trySend()), lists of one element avoid push() (transaction.ts,
+ * record.ts, playback.ts), and short entries are written without subarrays (record-writer.ts).
  */
 
 import { APPENDED_BYTES, APPENDS } from '../../../actors/thread-counters.ts';
@@ -26,7 +30,10 @@ import { encodeBatch } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { ChangeBatch } from './change-queue.ts';
 
-/** Entries above this size use the slow path, whose overhead is small compared with copying them. */
+/**
+ * Entries above this size use the slow path, whose overhead is small compared with copying them. The bound
+ * lets the quota be checked once, when the fast path opens (protocol.md#limit).
+ */
 const BYTES_MAX = 64 * 1024;
 /** Compares unequal to every notice count. */
 const INVALID = Number.NaN;

@@ -57,7 +57,10 @@ export interface PlainChange {
   readonly durableResults: DurableResults | undefined;
 }
 
-/** A change of more than this many bytes does not share its promise with other changes. */
+/**
+ * A change of more than this many bytes does not share its promise with other changes. It may have to wait
+ * for space (protocol.md#limit), which must not delay their results.
+ */
 const SHARED_BYTES_MAX = 4096;
 const IGNORED: ChangeCompletion = { done: () => {}, failed: () => {} };
 

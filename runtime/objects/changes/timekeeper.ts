@@ -15,7 +15,10 @@ import type { Transactions } from './transactions.ts';
  * notice that and take over, and must do so within the 100 ms that docs/guides/expiry.md promises.
  */
 const POLL_MS = 40;
-/** A backlog is swept in slices for at most this long, so that timers and I/O run in between. */
+/**
+ * A backlog is swept for at most this long at a time, so that timers and I/O run in between
+ * (life-cycles.md#general-design-decisions).
+ */
 const SWEEP_MS_MAX = 2;
 const BACKLOG_PAUSE_MS = 1;
 /** The delay before a failed poll or sweep is repeated. */

@@ -5,6 +5,8 @@
  * returns.
  *
  * A nested transaction starts at a savepoint, so it can be rolled back on its own.
+ *
+ * The constants below save allocations. They are among the shortcuts listed in fast-path.ts.
  */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import { TangoError } from '../../../common/tango-error.ts';

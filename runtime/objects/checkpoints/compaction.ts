@@ -50,7 +50,10 @@ const GARBAGE_PER_COST = 2;
 const [HISTORY_SHARE_MIN, HISTORY_SHARE_MAX] = [1 / 4, 7 / 16];
 /** The log is too long if it fills these shares of its capacity or of its positions. */
 const [BYTES_SHARE, POSITIONS_SHARE] = [7 / 8, 1 / 2];
-/** How often a thread checks the rules while it appends LogGarbage.bytesMin() bytes. */
+/**
+ * How often a thread checks the rules while it appends LogGarbage.bytesMin() bytes. The fast path stays open
+ * between two checks: see `tangolog bench plain-loops`, row "setSync".
+ */
 const CHECKS_PER_MIN_GARBAGE = 16;
 const WAIT_MS = 1;
 

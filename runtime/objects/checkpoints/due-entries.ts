@@ -8,6 +8,7 @@ import type { LogClient, Procedure } from '../records/log.ts';
 import { type Commit, RecordKind, streamOf } from '../records/record.ts';
 import { RecordAppender } from './record-appender.ts';
 
+/** Bounds a commit, which is built and played in one slice (life-cycles.md#general-design-decisions). */
 const KEYS_PER_COMMIT = 128;
 /** A commit aborts if one of its keys changes meanwhile. A map is skipped after this many aborts in a row. */
 const ABORTS_MAX = 8;

@@ -23,7 +23,10 @@ import {
 import type { ObjectId } from '../records/record.ts';
 import { type CheckpointContext, nextBackgroundSlice } from './state-encoder.ts';
 
-/** How often a small view is checked while it plays as many bytes as the threshold for tables. */
+/**
+ * How often a small view is checked while it plays as many bytes as the threshold for tables. The checks
+ * detect that it has reached that threshold (protocol.md#tables).
+ */
 const CHECKS_PER_THRESHOLD = 16;
 /** How long to wait before retrying while a transaction function or apply() is using the views. */
 const RETRY_MS = 0.05;

@@ -40,8 +40,6 @@ const STEPS = 16;
 const STEP_REFERENCES_MAX = 8192;
 /** The references are first distributed over this many equal ranges of positions, then merged into steps. */
 const BUCKETS = 4096;
-/** The number of objects and references between two checks of the clock. */
-const CLOCK_CHECK_INTERVAL = 64;
 
 export class Relocation {
   readonly #client: LogClient;
@@ -139,7 +137,7 @@ export class Relocation {
     const positionsPerBucket = Math.max(1, (end - first) / BUCKETS);
     const buckets: Step[] = Array.from({ length: BUCKETS }, () => new Map());
     let count = 0;
-    const timeSlice = new TimeSlice(this.#client.context, CLOCK_CHECK_INTERVAL);
+    const timeSlice = new TimeSlice(this.#client.context, TimeSlice.SHORT_STEPS);
     for (const [object, player] of players) {
       if (timeSlice.isOver()) yield* timeSlice.next();
       const frozen = player.frozenReferences?.();

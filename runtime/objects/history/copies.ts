@@ -20,8 +20,6 @@ import { type HistoryContext, recordingPlayer } from './history.ts';
  */
 const UNHELD_ATTEMPTS = 2;
 const ATTEMPTS_MAX = 8;
-/** How many objects or values are copied between checks of whether to yield to the event loop. */
-const COPIES_PER_STEP = 16;
 
 export type ListedObject = NamedObject & DirectoryEntry;
 
@@ -113,7 +111,7 @@ export class Copies {
     const missing = chosen.filter(({ id }) => !current.players.has(id));
     if (missing.length === 0) return;
     const next = new Playback(client);
-    const timeSlice = new TimeSlice(client.context, COPIES_PER_STEP);
+    const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
     let since = position;
     for (const object of missing) {
       next.host(object.id, this.#newPlayer(object));
@@ -138,7 +136,7 @@ export class Copies {
 
   *#copyValues(): Procedure<void> {
     const reader = new ReferenceReader(this.#playback.loader);
-    const timeSlice = new TimeSlice(this.#context.client.context, COPIES_PER_STEP);
+    const timeSlice = new TimeSlice(this.#context.client.context, TimeSlice.SHORT_STEPS);
     for (const { player } of this.#views.values()) {
       for (const at of player.references?.() ?? []) {
         this.#values.set(locationKey(at), yield* reader.read(at));

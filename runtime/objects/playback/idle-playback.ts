@@ -5,6 +5,7 @@
 import { clearInterval, setInterval, type Timer } from '../../../shared-memory/real-time.ts';
 import type { LogClient, Position } from '../records/log.ts';
 
+/** The interval at which the lag is compared with LAG_MAX, and housekeeping runs. */
 const POLL_MS = 100;
 /**
  * How many positions the views may lag. It is large, so that an idle thread uses almost no CPU. For the gain,

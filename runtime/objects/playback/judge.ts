@@ -12,6 +12,7 @@
  * without asking other threads. Unlike in the Tango paper, no thread appends the verdict to the log. Usually
  * the entries in between were just played, or belong to streams that the commit did not read (grant-ring.ts).
  * Otherwise the thread uses a verdict that another thread has cached (verdict-cache.ts), or reads the log.
+ * For the gain of that cache, see `tangolog bench checkpoints`, row "played, commits that read another map".
  *
  * Two bounds limit this work, and both depend only on positions. A commit aborts if it is CONFLICT_WINDOW
  * or more positions above its snapshot. It also aborts if its snapshot is below the checkpoint limit, because

@@ -65,21 +65,25 @@ import { loadTable } from './table-loader.ts';
 
 /** The polling interval while waiting for another pass to finish. */
 const PASS_POLL_MS = 0.05;
-/** The number of records between two checks of the clock. A position without records counts as one. */
+/**
+ * The number of records between two checks of the clock. A position without records counts as one. Playback
+ * must run in slices (life-cycles.md#general-design-decisions).
+ */
 const RECORDS_PER_CLOCK_CHECK = 16;
 /**
  * From this many positions on, or this many per hosted stream if that is more, playback restores a checkpoint
- * or follows backpointers. For the gain, see `tangolog bench waits`, row "first get of an idle thread".
+ * or follows backpointers. For the gain, see `tangolog bench waits`, row "first get of an idle thread". For
+ * FAR_PER_STREAM, see `tangolog bench checkpoints`, row "played, many maps".
  */
 const [FAR, FAR_PER_STREAM] = [4096, 64];
-/** Reading this many bytes of a checkpoint takes as long as playing one entry. */
+/** For the choice above: reading this many bytes of a checkpoint takes as long as playing one entry. */
 const BYTES_PER_ENTRY = 64;
 /**
  * If the hosted streams occupy more than this share of the positions, a scan is faster than backpointers. For
  * their gain, see `tangolog bench growth`, row "open a tiny map changed just now among N entries".
  */
 const DENSE_SHARE = 0.3;
-/** The number of entries from which isFarFrom() is true. */
+/** The number of entries from which isFarFrom() is true. life-cycles.md#priority states it. */
 const LONG_PLAYBACK_ENTRIES = 256;
 
 export class Playback {

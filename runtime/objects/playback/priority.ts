@@ -23,8 +23,9 @@ import { type LogClient, type Procedure, pause, type StreamId } from '../records
 import type { Playback } from './playback.ts';
 
 /**
- * The conflicts after which a transaction gets priority for one object, and priority over all threads.
- * priority.test.ts checks that the writers of other objects continue until then.
+ * The conflicts after which a transaction gets priority for one object, and priority over all threads. The
+ * first stage does not increase the rate. It upholds the promise that the writers of other objects continue
+ * (life-cycles.md#priority), which priority.test.ts checks. That section also states the times below.
  */
 const CONFLICTS_MAX = 2;
 const CONFLICTS_BEFORE_EXCLUSIVE = 4;

@@ -34,7 +34,8 @@ export interface LoadedEntry {
 
 /**
  * tryLoadSome() stops once it has this many records. The number is small because a seal has to wait for the
- * load to end, and because the caller plays all the records without yielding.
+ * load to end, and because the caller plays all the records without yielding. Playback must run in slices
+ * (life-cycles.md#general-design-decisions).
  */
 const RECORDS_PER_LOAD = 16;
 

@@ -48,6 +48,7 @@ export function isSameLocation(a: LogReference, b: LogReference): boolean {
 
 /**
  * The cache's capacity, in array elements of its offset indexes. That is enough for several GB of log.
+ * offset-index.ts names the benchmark.
  */
 const CACHE_SIZE_MAX = 2 ** 21;
 /**

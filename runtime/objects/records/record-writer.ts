@@ -3,7 +3,7 @@
  * later copied into its entry. The code avoids small helper functions: before the JIT has optimized it, a
  * call costs as much as writing a key.
  *
- * Benchmark for the copy loop and the cached subarrays: `tangolog bench plain-loops`, row "setSync".
+ * The copy loop and the cached subarrays are among the shortcuts listed in fast-path.ts.
  */
 import { TWO_TO_32 } from '../../../shared-memory/words.ts';
 import { encodeFlat, FLAT_BYTES_MAX } from '../values/flat-value.ts';
@@ -25,16 +25,13 @@ import {
 } from './record.ts';
 import { WHOLE_OBJECT, WIDE } from './record-bytes.ts';
 
-/** The minimum capacity of a buffer. */
+/** The minimum capacity of a buffer. Updates share it, as values share CHUNK_BYTES in value-encoder.ts. */
 const BUFFER_BYTES_MIN = 16 * 1024;
 /** An entry buffer above this size is not reused for small entries. */
 const RETAINED_BYTES_MAX = 256 * 1024;
 /** The maximum number of bytes written between two capacity checks. */
 const FIXED_BYTES = 64;
-/**
- * Short entries are written without creating subarrays: a loop copies up to this many bytes. For the gain,
- * see `tangolog bench plain-loops`, row "setSync".
- */
+/** Short entries are written without creating subarrays: a loop copies up to this many bytes. */
 const LOOP_COPY_BYTES_MAX = 96;
 /** The longest payload whose subarray is cached in Output.views. */
 const VIEW_BYTES_MAX = 512;

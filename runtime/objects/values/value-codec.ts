@@ -91,6 +91,8 @@ const FLAT_COPY_LENGTH_MAX = 64;
 /**
  * Returns a number, string, boolean or null as it is, or a copy of a short array of such values. Returns
  * undefined for any other value, which must be copied by encoding and decoding it.
+ *
+ * Benchmark: `tangolog bench objects`, rows "set: add, delete", "queue: push, shift" and "sorted map: set".
  */
 export function flatCopy(value: unknown): unknown {
   if (!Array.isArray(value)) return isPrimitive(value) ? value : undefined;

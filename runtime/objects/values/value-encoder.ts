@@ -4,7 +4,10 @@ import { classNameOf, classOf } from './value-class.ts';
 import * as format from './value-format.ts';
 import { CHANGE, EncodeFailure, failureAt, KEY, type Limits, STATE } from './value-limits.ts';
 
-/** Consecutive values share a buffer of this size. */
+/**
+ * Consecutive values share a buffer of this size. Benchmark: `tangolog bench checkpoints`, row
+ * "get, array keys".
+ */
 const CHUNK_BYTES = 8192;
 /** An upper bound for the size of a value's tag and length. */
 const HEAD_BYTES = 16;
