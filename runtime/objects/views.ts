@@ -329,7 +329,7 @@ export class Views {
     host: (player: ObjectPlayer) => void,
     time: ObjectTime | undefined,
   ): ObjectBinding {
-    const { client, playback, priority, play } = this;
+    const { client, priority, play } = this;
     /** Set by bind(), which the object calls in its constructor. */
     let boundPlayer = undefined as unknown as ObjectPlayer;
     let durableResults = this.link.durableResultsFor(durabilityIn(options));
@@ -389,7 +389,7 @@ export class Views {
       inTurns: (result) => this.link.timeSliced(result),
       syncCluster: this.client.memory.capabilities.isRemote ? this.sync : undefined,
       sendNow: () => this.#sendNow(),
-      consumer: new ConsumerShare({ client, playback, priority, play }, streamOf(id)),
+      consumer: new ConsumerShare({ client, priority, play }, streamOf(id)),
     };
   }
 

@@ -49,9 +49,6 @@ const EMPTY = Symbol('nothing');
 
 type Shifted<T> = Stored<T> | typeof EMPTY;
 
-/** The minimum number of shifted elements that makes compacting the array worthwhile. */
-const COMPACT_MIN = 64;
-
 /**
  * A first-in, first-out queue that all threads share. Open it with {@link Tango.queue}.
  *
@@ -117,7 +114,6 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    */
   peek(): T | undefined {
     if (hasSurplus(arguments, 0)) throw surplusError('peek', arguments, 0);
-    this.#binding.consumer?.beforePeek();
     this.#readHead();
     return forReader(this.#elements[this.#head - this.#first]);
   }
@@ -346,13 +342,12 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /**
    * Drops the shifted elements from the array if the queue is empty, or if they are at least half of the
-   * array and at least COMPACT_MIN. This keeps push and shift amortized O(1) (docs/guides/objects.md).
+   * array. This keeps push and shift amortized O(1) (docs/guides/objects.md).
    */
   #compact(): void {
     if (this.#speculativeFrom !== Number.POSITIVE_INFINITY) return;
     const shiftedCount = this.#head - this.#first;
-    if (this.#head < this.#tail && shiftedCount < Math.max(COMPACT_MIN, this.#elements.length / 2))
-      return;
+    if (this.#head < this.#tail && shiftedCount < this.#elements.length / 2) return;
     this.#elements = this.#liveElements();
     this.#iteratorLimit = 0;
     this.#first = this.#head;

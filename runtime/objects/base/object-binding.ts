@@ -128,8 +128,8 @@ export interface ObjectBinding {
    *   changes. Does nothing in a transaction or in apply().
    */
   sendNow(): void;
-  /** @internal See ConsumerShare. Both calls may play the log. */
-  readonly consumer?: { beforePeek(): void; beforeRemoval(backlog: number): void };
+  /** @internal See ConsumerShare. The call may play the log. */
+  readonly consumer?: { beforeRemoval(backlog: number): void };
 }
 
 /**

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { AFTER_PAUSE } from '../../log/procedure.ts';
 import { clientOfLog } from '../../testing/client-of-log.ts';
 import type { LogClient } from '../records/log.ts';
-import { ConsumerShare, type ShareContext } from './consumer-share.ts';
+import { ConsumerShare } from './consumer-share.ts';
 import { Priority } from './priority.ts';
 
 const test = suite('consumer share');
@@ -47,11 +47,7 @@ function simulate(workSteps: number, removalsMax = STEPS, idleSteps = 0): [numbe
     played = adds;
     advance(unplayed);
   };
-  const share = new ConsumerShare(
-    { client, priority, play, playback: { isBusy: false, position: 0 } },
-    STREAM,
-    () => idleMs,
-  );
+  const share = new ConsumerShare({ client, priority, play }, STREAM, () => idleMs);
   for (advance(1); step < STEPS && removals < removalsMax; removals++) {
     play();
     share.beforeRemoval(played - removals);
@@ -89,24 +85,6 @@ test('a consumer that stops at any point hardly stops the producer', () => {
     const parts = simulate(30, removalsMax);
     assert.ok(parts[0] > 0.98, `removalsMax=${removalsMax}, parts=${parts}`);
   }
-});
-
-test('a thread that only peeks takes priority once, and never while it plays the log', () => {
-  let requests = 0;
-  const priority = { requestForConsumer: () => requests++, onCommit() {} };
-  const playback = { isBusy: true, position: 0 };
-  const context = {
-    client: { context: { now: () => 0 }, tail: () => 10_000 },
-    priority,
-    playback,
-    play() {},
-  };
-  const share = new ConsumerShare(context as unknown as ShareContext, STREAM, () => 0);
-  share.beforePeek();
-  assert.is(requests, 0);
-  playback.isBusy = false;
-  for (let i = 0; i < 3; i++) share.beforePeek();
-  assert.is(requests, 1);
 });
 
 test.run();

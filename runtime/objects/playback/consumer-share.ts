@@ -10,27 +10,31 @@
  * little from stopping the producers. Its window then doubles. The number of removals in a share cannot show
  * this, because a garbage collection or a busy machine also reduces it.
  *
- * docs/guides/performance.md promises this behaviour. For the gain, see `tangolog bench objects`, row
- * "queue: push and take".
+ * "Producers and consumers" in docs/guides/performance.md promises this behaviour, and
+ * consumer-share.test.ts checks it.
  */
 import { performance } from '../../../shared-memory/real-time.ts';
 import type { StreamId } from '../records/log.ts';
 import { CONSUMER_SHARE_MS_MAX } from './priority.ts';
 import type { ThreadContext } from './thread-context.ts';
 
-/** The shortest window, and the shortest share. */
+/** The shortest window, and the shortest share. The guide promises pauses of 4 to 16 ms. */
 const PHASE_MS_MIN = 4;
+/** The longest window. The guide promises that a slow consumer stops producers about four times a second. */
 const WINDOW_MS_MAX = 256;
-/** A consumer is slow if most removals in its share take this long, or if it is idle for this long. */
+/**
+ * A consumer is slow if most removals in its share take this long, or if it is idle for this long. The guide
+ * states this time, and consumer-share.test.ts checks that such a consumer hardly stops the producer.
+ */
 const SLOW_MS = 1;
-/** The growth of the backlog that justifies stopping the producers, which costs them several polls. */
+/**
+ * The growth of the backlog that justifies stopping the producers. The guide promises that they pause only
+ * while the backlog grows quickly, and fair-shares.test.ts checks it.
+ */
 const GROWTH_MIN = 64;
-/** A thread that is this many positions behind takes priority before it reads the first element. */
-const PEEK_LAG_MIN = 1024;
 
 export type ShareContext = Pick<ThreadContext, 'priority' | 'play'> & {
-  readonly client: Pick<ThreadContext['client'], 'context' | 'tail'>;
-  readonly playback: Pick<ThreadContext['playback'], 'isBusy' | 'position'>;
+  readonly client: Pick<ThreadContext['client'], 'context'>;
 };
 
 interface Share {
@@ -57,18 +61,6 @@ export class ConsumerShare {
     this.#idleMs = idleMs;
     this.#context = context;
     this.#stream = stream;
-  }
-
-  /**
-   * Call before reading the first element, which a consumer may do before its first removal. A thread that
-   * never removes anything takes priority at most once, because only a removal ends its share. Never throws.
-   */
-  beforePeek(): void {
-    const { client, playback } = this.#context;
-    if (this.#share !== undefined || playback.isBusy) return;
-    if (client.tail() - playback.position < PEEK_LAG_MIN) return;
-    const nowMs = client.context.now();
-    if (nowMs - this.#sinceMs >= this.#windowMs) this.#beginShare(nowMs);
   }
 
   /** Call before each removal outside a transaction, with the number of waiting elements. Never throws. */
