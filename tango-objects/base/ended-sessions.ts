@@ -6,6 +6,12 @@ import {
 } from '../../runtime/objects/sessions/own-session.ts';
 
 /**
+ * How many locks or jobs of an ended session or a dead thread one change releases. This keeps the change
+ * below its size limit (docs/guides/transactions.md#limits), however many the session held.
+ */
+export const RELEASE_BATCH_MAX = 256;
+
+/**
  * The ended sessions of threads that are still alive. Such a thread may still append requests, which must
  * be rejected. A dead thread appends nothing, so its sessions are forgotten.
  */

@@ -3,7 +3,10 @@
  * setting, inserting and deleting by index are O(log n). A fork shares all nodes and copies them on write.
  */
 
-/** The default maximum number of items in a node: elements in a leaf, or children in a branch. */
+/**
+ * The default maximum number of items in a node: elements in a leaf, or children in a branch. The limit keeps
+ * changes O(log n), as docs/guides/objects.md promises.
+ */
 const WIDTH = 64;
 
 type Node<T> = Leaf<T> | Branch<T>;

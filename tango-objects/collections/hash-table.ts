@@ -15,9 +15,15 @@ export const MAP_MAX = 190_000;
  * docs/guides/expiry.md promises both.
  */
 const EXPIRING_MAP_MAX = 16_000;
-/** A Map of a million keys takes 80 ms to double. Spread over this many Maps, each takes under 1 ms. */
+/**
+ * A Map of a million keys takes 80 ms to double. Spread over this many Maps, each takes under 1 ms:
+ * `tangolog bench expiry`, row "load, pause".
+ */
 const SHARDS = 256;
-/** Compaction, which removes the tombstones, does not start until there are more than this. */
+/**
+ * Compaction, which removes the tombstones, does not start until there are more than this. Otherwise each
+ * deletion of the last key would free its slab: `tangolog bench structures`, row "set and delete one key".
+ */
 const TOMBSTONES_MAX = 64;
 /** The entries that each insertion or deletion compacts. Changes stay O(1): docs/guides/objects.md. */
 const COMPACTION_STEP = 4;
@@ -42,7 +48,7 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
    * `tangolog bench object-get --full`, row "get" with 100,000 keys.
    */
   readonly #firstValues = new Map<K, V>();
-  /** The keys that did not fit in #first, or undefined if all keys are in #first. */
+  /** The keys that did not fit in #first, or undefined if there has never been such a key. */
   #shards: Map<K, number>[] | undefined;
   readonly #entries = new EntrySlabs<K, V>();
   /** All entries below this number are tombstones. */
@@ -176,10 +182,6 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     else this.#ensureShard(key).delete(key);
     this.#entries.erase(entry);
     this.#size--;
-    // Free empty shards, unless the next keys would recreate them, so that a read need not hash its key
-    // twice: `tangolog bench structures`, row "shrunk map".
-    if (this.#size === this.#first.size && this.#size < this.#firstMax / 2)
-      this.#shards = undefined;
   }
 
   /** Returns an undo step that restores the entry to its current state. */
@@ -244,7 +246,8 @@ export function shardOf(key: unknown): number {
     return (Math.abs(((key % NUMBER_MODULUS) * GOLDEN_RATIO) % 1) * SHARDS) | 0;
   const text = typeof key === 'string' ? key : String(key);
   let hash = text.length;
-  // FNV-1a over every second character, starting from the last. That distributes keys well enough.
+  // FNV-1a over every second character, starting from the last. That distributes keys well enough, and is
+  // faster: `tangolog bench structures`, row "sharded map".
   for (let i = text.length - 1; i >= 0; i -= 2)
     hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
   return (hash ^ (hash >>> 16)) & (SHARDS - 1);

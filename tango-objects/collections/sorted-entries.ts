@@ -11,7 +11,7 @@ import { BEFORE_ALL_DEADLINES, type HeapEntries, NEVER } from '../map/versioned-
 import { compareKeys } from './key-order.ts';
 import { SortedNode } from './sorted-node.ts';
 
-/** The default maximum number of rows in a node. */
+/** The default maximum number of rows in a node. The limit keeps changes O(log n): docs/guides/objects.md. */
 const WIDTH = 48;
 
 export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, V> {

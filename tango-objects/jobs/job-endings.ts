@@ -3,6 +3,7 @@
  * and draws the jitter here, so that applying an operation needs no calendar and no random numbers. The
  * terms of a running job never change, so these decisions are still valid when the operation is applied.
  */
+import { RELEASE_BATCH_MAX } from '../base/ended-sessions.ts';
 import { nextOccurrence } from './job-cron.ts';
 import type { JobEntry } from './job-entry.ts';
 import { errorText } from './job-failure.ts';
@@ -13,7 +14,6 @@ import {
   type NextAt,
   type Operation,
   RECOVER,
-  RECOVER_BATCH_SIZE,
   REJECT,
 } from './job-operation.ts';
 import { runOf } from './job-rules.ts';
@@ -65,7 +65,7 @@ export function recoverOperation<T>(
   now: number,
   random: () => number,
 ): Operation<T> {
-  const keys = table.keysOf(thread).slice(0, RECOVER_BATCH_SIZE);
+  const keys = table.keysOf(thread).slice(0, RELEASE_BATCH_MAX);
   const decisions = keys.map((key) => decisionsOf(table.get(key)!, now, random));
   const isNeeded = decisions.some(({ length }) => length > 0);
   return isNeeded ? [RECOVER, thread, now, keys, decisions] : [RECOVER, thread, now, keys];

@@ -140,7 +140,10 @@ export function newJob<T>(
   };
 }
 
-/** The maximum number of distinct terms that get an index. Jobs with other terms are stored as objects. */
+/**
+ * The maximum number of distinct terms that get an index. Jobs with other terms are stored as objects. See
+ * JobEntries for the promise about memory, and `tangolog bench expiry`, row "memory" of jobs.
+ */
 const TERMS_MAX = 4096;
 /** From this job number on, the packed number would not be a safe integer. */
 const NUMBER_MAX = 2 ** 53 / TERMS_MAX;

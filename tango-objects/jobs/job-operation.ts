@@ -86,10 +86,8 @@ const FORMAT_2_CODES: Readonly<Record<number, Operation<unknown>[0] | undefined>
   22: RUN_NOW,
 };
 
+/** Part of the stored format: every thread that plays an EXPIRE must remove the same results. */
 export const EXPIRE_BATCH_SIZE = 1024;
-
-/** How many jobs of a dead thread are recovered in one change. */
-export const RECOVER_BATCH_SIZE = 256;
 
 /** The index of the first job field in a SUBMIT operation. */
 export const SUBMIT_FIELDS_START = 4;

@@ -13,6 +13,7 @@ export interface Queued {
   readonly terms: { readonly priority: number };
 }
 
+/** Limits the elements that an add or a take moves, whatever the backlog (docs/guides/jobs.md#limits). */
 const PAGE_JOBS_MAX = 256;
 
 /** One or more consecutive jobs of the same priority. Parallel arrays limit the cost to 16 bytes per job. */

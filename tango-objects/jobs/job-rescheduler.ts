@@ -11,9 +11,15 @@ import { isAhead } from './job-timing.ts';
 import type { JobsContext } from './jobs-context.ts';
 import { rateOpensAt } from './queue-state.ts';
 
-/** The maximum number of operations in flight. */
+/**
+ * The maximum number of operations in flight. Timers and I/O can run between the batches, as
+ * docs/guides/performance.md promises for a loop of changes.
+ */
 const BATCH_SIZE = 256;
-/** The minimum time between two repairs. It limits the writes if the clocks of two machines disagree. */
+/**
+ * The minimum time between two repairs. It limits the writes if the clocks of two machines disagree. See
+ * "Clocks" in docs/guides/jobs.md.
+ */
 const REPAIR_INTERVAL_MS = 1000;
 
 export class JobRescheduler<T> {

@@ -431,7 +431,10 @@ function recordLateError<T>(table: JobTable<T>, operation: LateError<T>): void {
   table.limitFailed();
 }
 
-/** A take gives up after it has restored the times of this many jobs. The thread then takes again. */
+/**
+ * A take gives up after it has restored the times of this many jobs. The thread then takes again. This is
+ * part of the stored format, because it decides which job a stored take assigns.
+ */
 const RESTORED_MAX = 256;
 
 /** Applies an operation of job-rescheduler.ts. See job-timing.ts. */

@@ -43,7 +43,7 @@ export const JOB_LENGTH_MAX = 12;
 export const EXTRAS_LENGTH_MAX = 10;
 export const TIMING_LENGTH_MAX = 6;
 export const QUEUE_LENGTH = 6;
-/** The maximum number of times in a `starts` element. */
+/** The maximum number of times in a `starts` element. It is part of the stored format. */
 const STARTS_MAX = 256;
 /** How many elements `own` and `next` have in common at their start. */
 export const COMMON_LENGTH = 6;

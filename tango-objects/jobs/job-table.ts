@@ -31,7 +31,10 @@ import { WaitingJobs } from './waiting-jobs.ts';
  * (docs/guides/jobs.md).
  */
 export const FAILED_MAX = 1000;
-/** How many drained processes are remembered. Beyond that, the oldest is forgotten and may take jobs. */
+/**
+ * How many drained processes are remembered. Beyond that, the oldest is forgotten and may take jobs. This
+ * limit and the next are part of the stored format, because playback applies them.
+ */
 const DRAINED_MAX = 256;
 /**
  * The maximum number of flagged threads. Beyond it, the oldest are forgotten. A limit is needed because a

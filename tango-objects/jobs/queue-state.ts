@@ -19,6 +19,7 @@ export interface QueueState extends JobTotals {
   readonly startCount: number;
 }
 
+/** Limits the times that a take copies, whatever the rate limit (docs/guides/jobs.md#limits). */
 const SLAB_LENGTH_MAX = 256;
 
 export function newQueueState(): QueueState {

@@ -23,7 +23,8 @@ import { timedWait } from './timed-wait.ts';
 const LEAD_MS_MIN = 1;
 /**
  * After a move that took too long, the next lead is twice that duration, but at most this many times the
- * last lead. The maximum prevents a single long stall from delaying later jobs.
+ * last lead. The maximum prevents a single long stall from delaying later jobs. The lead must
+ * grow, or no handler would start while writes are slow. rate-limit.test.ts checks this.
  */
 const LEAD_GROWTH_MAX = 4;
 

@@ -17,7 +17,8 @@ const HOLD_MS = 10_000;
 const WAIT_MS = 1000;
 /**
  * The ordinary phase lasts as long as the batch before it, up to HOLD_MS. This is its minimum length, which
- * gives waiting callers time to notice the phase.
+ * gives waiting callers time to notice the phase. docs/guides/jobs.md promises that ordinary jobs can start
+ * between batches, and thread-slots.test.ts checks it.
  */
 const ORDINARY_PHASE_MS_MIN = 100;
 

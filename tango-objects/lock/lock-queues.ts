@@ -30,7 +30,10 @@ export interface Request {
 
 export type Holder = Request & { readonly token: number };
 
-/** The number of released locks whose last token is remembered. */
+/**
+ * The number of released locks whose last token is remembered. It is part of the stored format, because it
+ * decides which token a stored request gets.
+ */
 const IDLE_MAX = 100;
 
 /** A node in a lock's doubly linked queue. `before` and `next` are the keys of the adjacent requests. */

@@ -27,7 +27,7 @@ import {
   type SessionId,
 } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
-import { EndedSessions } from '../base/ended-sessions.ts';
+import { EndedSessions, RELEASE_BATCH_MAX } from '../base/ended-sessions.ts';
 import { PlaybackWaiters } from '../base/playback-waiters.ts';
 import { LockHold, type LockHolder } from './lock-hold.ts';
 import { type Holder, LockQueues, type Request } from './lock-queues.ts';
@@ -85,9 +85,6 @@ export function describeOperation(operation: unknown): unknown {
 const NOT_GRANTED = 0;
 const EXPIRED = -1;
 const PERMITS_MISMATCH = -2;
-
-/** The maximum number of locks in one END_SESSION operation. */
-const END_SESSION_LOCKS_MAX = 256;
 
 /**
  * A signal that is never aborted. Passing it keeps the playback loop from being reported as an endless
@@ -213,7 +210,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   async endSession(session: SessionId, isDead: boolean): Promise<void> {
     while (this.#queues.hasSession(session) || (isDead && this.#ended.has(session))) {
-      const locks = this.#queues.locksOf(session, END_SESSION_LOCKS_MAX);
+      const locks = this.#queues.locksOf(session, RELEASE_BATCH_MAX);
       await this.change([END_SESSION, session, isDead, locks], locks, ANY_GENERATION);
     }
   }

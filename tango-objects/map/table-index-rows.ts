@@ -47,7 +47,6 @@ export const BLOCK_RANKS = 256;
 /** The work in one step: entries to index, and rows to move. table-index.test.ts requires short steps. */
 const STEP_ENTRIES_MAX = 32;
 const STEP_ROWS_MAX = 2048;
-const ROWS_PER_BUCKET = 2;
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
@@ -186,7 +185,7 @@ class NumberList {
 
 function* chainByHash(hashes: Uint32Array): Steps<Pick<TableIndexRows, 'buckets' | 'next'>> {
   let length = 1;
-  while (length * ROWS_PER_BUCKET < hashes.length) length *= 2;
+  while (length < hashes.length) length *= 2;
   const buckets = new Int32Array(length).fill(NO_ROW);
   const next = new Int32Array(hashes.length);
   for (let row = hashes.length - 1; row >= 0; row--) {

@@ -8,7 +8,7 @@ import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkLabels, familyText, type Sample } from './metrics-text.ts';
 import { elementsOf, readIfAvailable } from './object-info.ts';
 
-/** The most objects in each metric about jobs or elements, to limit the number of series. */
+/** The most objects in each metric about jobs or elements (docs/operations/metrics.md). */
 const OBJECTS_MAX = 100;
 const JOB_STATES = ['waiting', 'running', 'failed'] as const;
 const RESERVED_LABELS = ['object', 'class', 'state'];

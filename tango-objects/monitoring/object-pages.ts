@@ -12,7 +12,7 @@ import { entriesPage } from './entries-page.ts';
 import { emptyPanels, objectPanels } from './object-panels.ts';
 import { ObjectSurvey, type Survey } from './object-survey.ts';
 
-/** The copies of objects are freed after this long without a request. */
+/** The copies of objects are freed after this long without a request (docs/operations/dashboard.md). */
 const CACHE_MS = 5000;
 const LOADING_MESSAGE = 'The objects are being read.';
 

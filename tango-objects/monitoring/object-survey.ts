@@ -18,6 +18,7 @@ import { LockTable } from '../lock/lock-table.ts';
 import { ReplicatedMap } from '../map/replicated-map.ts';
 import { elementsOf, isHidden, isLockTable, openView, readIfAvailable } from './object-info.ts';
 
+// docs/operations/dashboard.md states these limits.
 /** The most rows in the panel of objects. */
 const OBJECTS_MAX = 50;
 /** The most rows in the panel of locks. */

@@ -11,7 +11,10 @@ import { inRootContext, queueMicrotask } from '../../shared-memory/real-time.ts'
 import type { CheckedPool } from './pool-options.ts';
 import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 
-/** How long to wait for a thread to load before terminating it anyway. A module may never finish loading. */
+/**
+ * How long to wait for a thread to load before terminating it anyway. A module may never finish loading, and
+ * close() must still resolve.
+ */
 const LOAD_MS_MAX = 10_000;
 /**
  * How long running tasks get to return when the pool closes, after their jobs were aborted

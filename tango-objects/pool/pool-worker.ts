@@ -12,7 +12,7 @@ import { plainError, whyNotCloneable } from './task-error.ts';
 
 /**
  * How long to retry attaching. A terminated thread counts toward `attachMax` until the owner notices its
- * exit.
+ * exit. docs/guides/pools.md states this time.
  */
 const ATTACH_MS_MAX = 2000;
 const ATTACH_PAUSE_MS = 10;

@@ -177,7 +177,10 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
   }
 }
 
-/** The size limit. An entry counts with its size in the table, plus ENTRY_BYTES for its decoded form. */
+/**
+ * The size limit of HotEntries, which table-hooks.test.ts checks. An entry counts with its size in the table,
+ * plus ENTRY_BYTES for its decoded form.
+ */
 export const HOT_BYTES_MAX = 8 * 2 ** 20;
 const ENTRY_BYTES = 160;
 /**

@@ -14,10 +14,14 @@ import { contentOf, toStored } from '../base/stored-value.ts';
 import type { Row } from './table-access.ts';
 import { copyBytes } from './table-layout.ts';
 
+/** Small, because a single live row retains its whole page. The module comment names the benchmark. */
 const PAGE_BYTES = 16 * 1024;
 /** The offsets of a row's fields. The key starts at HEADER_BYTES. */
 const [KEY_LENGTH_AT, VALUE_LENGTH_AT, VERSION_AT, DEADLINE_AT, HEADER_BYTES] = [0, 4, 8, 16, 24];
-/** Copying a longer string would cost more than its one heap object does. */
+/**
+ * Copying a longer string would cost more than its one heap object does: `tangolog bench structures`, row
+ * "long strings in a table".
+ */
 const STRING_LENGTH_MAX = 1024;
 
 export class RowPage {

@@ -27,12 +27,15 @@ export interface TableSource {
   readonly seed: number;
 }
 
-/** A step ends after this many entries, or once it has filled a page. */
+/** A step ends after this many entries, or once it has filled a page: see protocol.md#tables. */
 const STEP_ENTRIES_MAX = 256;
 const PAGE_BYTES = 64 * 1024;
 /** An upper bound for the head, key length, version and deadline of an entry. */
 const ENTRY_FIELD_BYTES = 24;
-/** Property names that need more bytes are probably data, as in a dictionary, and get no shape. */
+/**
+ * Property names that need more bytes are probably data, as in a dictionary, and get no shape. This bounds
+ * the shapes that a thread decodes when it opens a table (protocol.md#tables).
+ */
 const SHAPE_BYTES_MAX = 1024;
 const NO_BYTES = new Uint8Array(0);
 

@@ -1,4 +1,4 @@
-/** Measures the reads and the memory that the optimizations in the objects' data structures are for. */
+/** Measures the rates and the memory that the optimizations in the objects' data structures are for. */
 import { attach, open, type Tango } from '../../../index.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { measureRate, rateResult } from '../../harness/measure.ts';
@@ -13,12 +13,18 @@ const CASES: Readonly<Record<string, Case>> = {
     await fill(count, (n) => map.set(['user', n], n));
     return () => [...map.keys()].length;
   },
-  'shrunk map': async (tango, count) => {
+  'sharded map': async (tango, count) => {
     const map = await tango.map('m');
-    const keys = Array.from({ length: 2 * count }, (_, n) => `key${n % 1000}`);
-    await fill(2 * count, (n) => map.set(`key${n}`, n));
-    await fill(2 * count - 1000, (n) => map.delete(`key${n + 1000}`));
+    const keys = Array.from({ length: 3 * count }, (_, n) => `user:profile:${n}`);
+    await fill(keys.length, (n) => map.set(keys[n], n));
     return () => keys.filter((key) => map.get(key) !== undefined).length;
+  },
+  'set and delete one key': async (tango, count) => {
+    const map = await tango.map('m');
+    return repeat(count / 20, (n) => {
+      map.setSync(n, n);
+      map.deleteSync(n);
+    });
   },
   list: async (tango, count) => {
     const list = await tango.list('l');
@@ -49,6 +55,11 @@ const CASES: Readonly<Record<string, Case>> = {
     await fill(count / 5, (n) => Promise.all([map.delete(`${5 * n}`), map.set(`${5 * n}+`, 0)]));
     return () => [...map.values()].length;
   },
+  'long strings in a table': async (tango, count) => {
+    const map = await tableOf(tango, count);
+    const text = 'x'.repeat(4000);
+    return repeat(count / 100, (n) => map.setSync(`${100 * n}`, text));
+  },
 };
 
 const parameters = {
@@ -78,6 +89,11 @@ export const experiment: Experiment<typeof parameters> = {
 
 function fill(count: number, add: (n: number) => Promise<unknown>): Promise<void> {
   return addAll(addEach(add), count);
+}
+
+/** Returns a round that calls `change` for each number below `count`. */
+function repeat(count: number, change: (n: number) => unknown): () => number {
+  return () => Array.from({ length: count }, (_, n) => change(n)).length;
 }
 
 /** Opens a sorted map from a checkpoint that another client wrote. At the full size, it is a table. */
