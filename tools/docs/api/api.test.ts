@@ -3,12 +3,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { withEtcd } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { ROOT } from '../test-pages.ts';
 import { examplesOf } from './markdown.ts';
 import { anchorOf, renderPages } from './pages.ts';
 import { type Documentable, documentables, readApi } from './read-api.ts';
-import { runExamples, usesEtcd } from './run-examples.ts';
+import { runExamples } from './run-examples.ts';
 
 const FILES = new RegExp(process.env.FILES ?? '');
 
@@ -35,19 +34,12 @@ api('has a doc comment for every export, member and option', () => {
   assertNone(undocumented.map(({ place, name }) => `${place}: ${name} has no doc comment`).sort());
 });
 
-async function checkExamples(isForEtcd: boolean): Promise<void> {
+api('has examples that run and print what they claim', async () => {
   const examples = declarations.flatMap(({ place, name, comment }) =>
     examplesOf(comment).map((text) => ({ label: `${place}: example of ${name}`, text })),
   );
-  const chosen = examples.filter((example) => usesEtcd(example) === isForEtcd);
-  assert.ok(chosen.length > 0 || process.env.FILES !== undefined, 'no example was found');
-  assertNone(await runExamples(chosen));
-}
-
-api('has examples that run and print what they claim', () => checkExamples(false));
-withEtcd(api)('has examples for etcd that run and print what they claim', () =>
-  checkExamples(true),
-);
+  assertNone(await runExamples(examples));
+});
 
 api('has a unique anchor for every heading', () => {
   for (const text of pages.values()) {

@@ -25,10 +25,6 @@ const CLOSE = "\n;if (typeof tango !== 'undefined') await tango.close();\n";
 /** The line that examples-worker.ts prints after each example. */
 const END_OF_EXAMPLE = /^@@ (passed|failed)\n/m;
 
-export function usesEtcd({ text }: Example): boolean {
-  return programsOf(text).some(needsEtcd);
-}
-
 /** Returns a message for each example that fails. */
 export async function runExamples(examples: readonly Example[]): Promise<string[]> {
   const failures: string[] = [];
