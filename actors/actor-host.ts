@@ -153,8 +153,12 @@ export class ActorHost {
     }
   }
 
-  /** Returns the time until the next timer is due, or 1 ms if messages are waiting for mailbox space. */
+  /**
+   * Returns the time until the next timer is due, or 1 ms if messages are waiting for mailbox space. The
+   * caller is expected to wait, so the next poll() checks the timers.
+   */
   msUntilTimer(): number {
+    this.#polls = POLLS_PER_CLOCK_READ - 1;
     if (this.#spilled > 0) return 1;
     return this.#timers.nextTime - performance.now();
   }

@@ -56,7 +56,7 @@ class Bench {
     return this.#system;
   }
 
-  async start(entry = TEST_THREAD, waits = true): Promise<ActorSystem> {
+  async start(entry = TEST_THREAD, hasStandIns = false): Promise<ActorSystem> {
     const { buffers, memory, behaviours } = this;
     const isFull = (): boolean => this.isFull;
     const starting = ActorSystem.start<TestThreadData>(
@@ -75,7 +75,7 @@ class Bench {
         onExit: (thread, error) => this.exits.push({ thread, error }),
         ...(this.whenReplaceable && { whenReplaceable: this.whenReplaceable }),
       },
-      waits,
+      hasStandIns,
     );
     this.#system = await within(DEADLINE_MS, 'the start of actor threads', starting);
     return this.#system;
@@ -259,10 +259,10 @@ inLongRun(actorSystem)('retries when the system cannot start a thread', async ()
   await one.until('a reply of the successor', () => one.replies.length === 1);
 });
 
-actorSystem('ignores a kill of a deferred thread that could not be started', async () => {
+actorSystem('ignores a kill of a thread that could not be started', async () => {
   const one = bench('serve', 'serve', 'serve');
   one.isFull = true;
-  const system = await one.start(TEST_THREAD, false);
+  const system = await one.start(TEST_THREAD, true);
   await within(DEADLINE_MS, 'the kill', system.kill(2));
   assert.equal(one.exits, []);
 });

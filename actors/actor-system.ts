@@ -11,13 +11,7 @@ import { CAN_TERMINATE_THREADS, throwIfDeno } from '../common/other-runtimes.ts'
 import { TangoError } from '../common/tango-error.ts';
 import { assert } from '../shared-memory/assert.ts';
 import type { Flight } from '../shared-memory/flight.ts';
-import {
-  clearTimeout,
-  inRootContext,
-  setTimeout,
-  type Timer,
-  unrefDelay,
-} from '../shared-memory/real-time.ts';
+import { clearTimeout, inRootContext, setTimeout, unrefDelay } from '../shared-memory/real-time.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { ActorThreadControl, ActorThreadData, ActorThreadStats } from './actor-thread.ts';
 import { type Controlled, connectControl } from './control.ts';
@@ -31,8 +25,6 @@ const STOP_MS_MAX = 2000;
 /** The base delay for restarting a thread that died before it was ready. It doubles with each failure. */
 const RESPAWN_MS = 10;
 const RESPAWN_MS_MAX = 1000;
-/** The delay for starting threads that are not needed yet. Each start occupies a core for about 100 ms. */
-const DEFERRED_MS = 250;
 
 interface ActorThread {
   readonly thread: ThreadIndex;
@@ -48,6 +40,10 @@ interface ActorSystemOptions<Data extends ActorThreadData> {
   readonly entry: URL;
   /** Additional `workerData` for this entry module. */
   readonly extra: Omit<Data, keyof ActorThreadData>;
+  /** Called after a thread has been created. */
+  readonly onSpawn?: (thread: ThreadIndex) => void;
+  /** Called after a thread has failed before it could take over from its stand-in. */
+  readonly onFailedStart?: (cause: unknown) => void;
   /** Called after an actor thread has exited without being asked to. */
   readonly onExit?: (thread: ThreadIndex, error: TangoError) => void;
   /**
@@ -61,43 +57,42 @@ interface ActorSystemOptions<Data extends ActorThreadData> {
 
 export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   readonly #options: ActorSystemOptions<Data>;
-  readonly #threads: ActorThread[] = [];
+  readonly #indexes: readonly ThreadIndex[];
+  readonly #threads: (ActorThread | undefined)[] = [];
+  /** For each index with a stand-in, the first attempt to start its thread. */
+  readonly #firstStarts: Promise<void>[] = [];
   /** For each thread index, the number of consecutive starts that did not become ready. */
   readonly #failedStarts: number[] = [];
   readonly #respawns = new Set<Promise<void>>();
   /** Aborted on close, which cancels the waits before restarts. Those waits do not keep the process alive. */
   readonly #closing = new AbortController();
-  /** The timer for the deferred start. It is undefined once all threads have started or the system closes. */
-  #deferred: Timer | undefined;
 
   private constructor(options: ActorSystemOptions<Data>) {
     this.#options = options;
+    this.#indexes = [...Array(options.memory.sizes.actorThreads).keys()];
   }
 
   /**
-   * Starts all actor threads and waits until they are ready. If that fails, all threads are terminated. If
-   * `waitUntilReady` is false, it returns immediately, and the threads start after DEFERRED_MS or when
-   * startDeferred() is called. Under Node's permission model it always waits.
+   * Starts all actor threads and waits until they are ready. If that fails, all threads are terminated. With
+   * `hasStandIns`, it starts no thread, and the caller must create a StandIn for each index.
    */
   static async start<Data extends ActorThreadData>(
     options: ActorSystemOptions<Data>,
-    waitUntilReady = true,
+    hasStandIns = false,
   ): Promise<ActorSystem<Data>> {
     const system = new ActorSystem(options);
     if (!existsSync(options.entry)) throw bundledError();
-    const { actorThreads } = options.memory.sizes;
-    for (let thread = 0; thread < actorThreads; thread++) system.#claim(thread);
-    // Do not defer under the permission model: threads may be forbidden, and open() must report that.
-    if (!waitUntilReady && process.permission === undefined) {
-      system.#deferred = setTimeout(system.startDeferred, DEFERRED_MS).unref();
-      return system;
+    for (const thread of system.#indexes) {
+      system.#claim(thread);
+      if (hasStandIns) options.memory.threads.beginStandIn(thread);
     }
+    if (hasStandIns) return system;
     try {
-      for (let thread = 0; thread < actorThreads; thread++) system.#spawn(thread);
-      await Promise.all(system.#threads.map(({ control }) => control.ready()));
+      for (const thread of system.#indexes) system.#spawn(thread);
+      await Promise.all(system.#started.map(({ control }) => control.ready()));
       // Idle actor threads must not keep the process alive. Unref them now, because a later unref could undo
       // the ref() in #stop().
-      for (const { worker } of system.#threads) worker.unref();
+      for (const { worker } of system.#started) worker.unref();
       return system;
     } catch (error) {
       await system.terminate();
@@ -105,72 +100,85 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     }
   }
 
-  /** Starts the deferred threads. A thread that fails is replaced as usual. */
-  readonly startDeferred = (): void => {
-    if (this.#deferred === undefined) return;
-    const { actorThreads } = this.#options.memory.sizes;
-    clearTimeout(this.#deferred);
-    try {
-      while (this.#threads.length < actorThreads)
-        inRootContext(() => this.#launch(this.#threads.length));
-      this.#deferred = undefined;
-    } catch {
-      // The thread could not be created, so retry later.
-      this.#deferred = setTimeout(this.startDeferred, DEFERRED_MS).unref();
+  /**
+   * Starts the threads that take over from stand-ins, unless that has been done. Resolves once each thread is
+   * ready or has failed. A failed start is retried in the background.
+   */
+  async startThreads(indexes: readonly ThreadIndex[] = this.#indexes): Promise<void> {
+    const { threads } = this.#options.memory;
+    for (const thread of indexes) {
+      if (!threads.hasStandIn(thread) || this.#isClosing) continue;
+      this.#firstStarts[thread] ??= inRootContext(() => this.#tryLaunch(thread));
     }
-  };
+    await Promise.all(indexes.map((thread) => this.#firstStarts[thread]));
+  }
+
+  /** Returns true once startThreads() has been called for the index, and if it never had a stand-in. */
+  isRequested(thread: ThreadIndex): boolean {
+    return thread in this.#firstStarts || !this.#options.memory.threads.hasStandIn(thread);
+  }
+
+  /** Returns true if the last attempt to start the thread has failed. */
+  hasFailedToStart(thread: ThreadIndex): boolean {
+    return (this.#failedStarts[thread] ?? 0) > 0;
+  }
 
   async stats(): Promise<ActorThreadStats[]> {
-    this.startDeferred();
-    const results = await Promise.allSettled(this.#threads.map(({ control }) => control.stats()));
+    await this.startThreads();
+    const results = await Promise.allSettled(this.#started.map(({ control }) => control.stats()));
     return results.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
   }
 
-  /** Terminates an actor thread immediately, and resolves once it has exited. */
+  /** Terminates an actor thread, if it could be started, and resolves once it has exited. */
   async kill(thread: ThreadIndex): Promise<void> {
     throwIfDeno('killing a thread of the log');
-    this.startDeferred();
-    // There is nothing to terminate if the thread could not be created yet.
-    if (this.#deferred !== undefined && thread >= this.#threads.length) return;
-    const { worker, exited } = this.#threadAt(thread);
-    await worker.terminate();
-    await exited;
+    if (this.#options.memory.threads.hasStandIns()) await this.startThreads();
+    const found = this.#threadAt(thread);
+    await found?.worker.terminate();
+    await found?.exited;
   }
 
   /** Stalls an actor thread for `ms` milliseconds. Resolves when the thread resumes or exits. */
   async stall(thread: ThreadIndex, ms: number): Promise<void> {
+    if (this.#options.memory.threads.hasStandIns()) await this.startThreads();
     await this.#threadAt(thread)
-      .control.stall(ms)
+      ?.control.stall(ms)
       .catch(() => {});
   }
 
-  #threadAt(thread: ThreadIndex): ActorThread {
-    this.startDeferred();
-    const found = this.#threads[thread];
-    assert(found !== undefined, 'the index must belong to an actor thread');
-    return found;
+  #threadAt(thread: ThreadIndex): ActorThread | undefined {
+    assert(this.#indexes.includes(thread), 'the index must belong to an actor thread');
+    return this.#threads[thread];
   }
 
-  /** Asks all threads to stop. Terminates any thread but the journal's that takes longer than STOP_MS_MAX. */
+  get #started(): ActorThread[] {
+    return this.#threads.filter((one) => one !== undefined);
+  }
+
+  /**
+   * Asks all threads to stop. Terminates any thread but the journal's that takes longer than STOP_MS_MAX.
+   * Close the stand-ins FIRST, so that no thread takes over meanwhile.
+   */
   async close(): Promise<void> {
     await this.#cancelStarts();
+    this.#terminateStarting();
     // Stop the journal FIRST. The housekeeper seals the log when a thread exits, and the journal could then
     // no longer fill the holes among its last entries.
-    const journal = this.#threads[journalThread(this.#options.memory.sizes)];
+    const { sizes, threads } = this.#options.memory;
+    const journal = this.#threads[journalThread(sizes)];
     journal?.worker.ref();
-    await journal?.control.stop().catch(() => {});
-    await Promise.all(this.#threads.map((one) => this.#stop(one)));
+    if (journal && !threads.hasStandIn(journal.thread))
+      await journal.control.stop().catch(() => {});
+    await Promise.all(this.#started.map((one) => this.#stop(one)));
   }
 
   async terminate(): Promise<void> {
     await this.#cancelStarts();
-    await Promise.all(this.#threads.map(({ worker }) => worker.terminate()));
-    await Promise.all(this.#threads.map(({ exited }) => exited));
+    await Promise.all(this.#started.map(({ worker }) => worker.terminate()));
+    await Promise.all(this.#started.map(({ exited }) => exited));
   }
 
   #cancelStarts(): Promise<unknown> {
-    clearTimeout(this.#deferred);
-    this.#deferred = undefined;
     this.#closing.abort();
     return Promise.all(this.#respawns);
   }
@@ -196,11 +204,13 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     clearTimeout(timeout);
   }
 
-  #spawn(thread: ThreadIndex): void {
-    const { memory, buffers, entry, extra, onMessage } = this.#options;
+  #spawn(thread: ThreadIndex): ActorThread {
+    const { memory, buffers, entry, extra, onSpawn, onMessage } = this.#options;
     const { threads } = memory;
+    const hasStandIn = threads.hasStandIn(thread);
+    const incarnation = hasStandIn ? threads.issueIncarnation() : threads.incarnation(thread);
     const { port1, port2 } = new MessageChannel();
-    const workerData = { buffers, thread, control: port2, ...extra };
+    const workerData = { buffers, thread, incarnation, control: port2, ...extra };
     const name = `tangolog actors ${thread}`;
     let worker: Worker;
     try {
@@ -210,7 +220,6 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
       port1.close();
       throw error;
     }
-    const incarnation = threads.incarnation(thread);
     let failure: unknown;
     worker.on('error', (error) => {
       failure = error;
@@ -225,11 +234,16 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
       });
     });
     const control = connectControl<ActorThreadControl>(port1, name, exited);
-    this.#threads[thread] = { thread, worker, control, exited };
+    const started = { thread, worker, control, exited };
+    this.#threads[thread] = started;
+    onSpawn?.(thread);
+    return started;
   }
 
   #onExit(thread: ThreadIndex, incarnation: number, error: TangoError): void {
     const { memory, flight, onExit, whenReplaceable } = this.#options;
+    // A thread that has not taken over has changed nothing, and the stand-in continues.
+    if (memory.threads.hasStandIn(thread)) return this.#retryLater(thread, error);
     memory.threads.markExited(thread, incarnation);
     retireChunksOf(memory, flight, incarnation);
     memory.threads.wakeAll();
@@ -243,8 +257,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   async #respawn(thread: ThreadIndex): Promise<void> {
     const { signal } = this.#closing;
     const failures = this.#failedStarts[thread] ?? 0;
-    const pauseMs = Math.min(RESPAWN_MS * 2 ** failures, RESPAWN_MS_MAX);
-    if (failures > 0) await unrefDelay(pauseMs, signal);
+    if (failures > 0) await unrefDelay(pauseMsAfter(failures), signal);
     if (!this.#isClosing) await this.#options.whenReplaceable?.(thread, signal);
     if (this.#isClosing) return;
     this.#options.memory.threads.release(thread);
@@ -252,7 +265,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     this.#failedStarts[thread] = failures + 1;
     this.#claim(thread);
     try {
-      this.#launch(thread);
+      void this.#launch(thread);
     } catch {
       // The thread could not be created. Free the index and retry.
       this.#options.memory.threads.release(thread);
@@ -260,12 +273,39 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     }
   }
 
-  /** Starts a thread without waiting for it. */
-  #launch(thread: ThreadIndex): void {
-    this.#spawn(thread);
-    const { worker, control } = this.#threads[thread];
+  /** Starts the thread for an index that has a stand-in. Never rejects. */
+  async #tryLaunch(thread: ThreadIndex): Promise<void> {
+    try {
+      await this.#launch(thread);
+    } catch (error) {
+      this.#retryLater(thread, error);
+    }
+  }
+
+  #retryLater(thread: ThreadIndex, cause: unknown): void {
+    if (this.#isClosing) return;
+    const failures = (this.#failedStarts[thread] ?? 0) + 1;
+    this.#failedStarts[thread] = failures;
+    this.#options.onFailedStart?.(cause);
+    // The other threads cannot take over without the monitor, so their starts have failed too.
+    if (thread === this.#indexes.at(-1)) this.#terminateStarting();
+    void unrefDelay(pauseMsAfter(failures), this.#closing.signal).then(() => {
+      if (!this.#isClosing) void this.#tryLaunch(thread);
+    });
+  }
+
+  /** Terminates the threads that have not taken over yet. */
+  #terminateStarting(): void {
+    const { threads } = this.#options.memory;
+    for (const { thread, worker } of this.#started)
+      if (CAN_TERMINATE_THREADS && threads.hasStandIn(thread)) void worker.terminate();
+  }
+
+  /** Starts a thread, and throws if it cannot be created. Resolves once it is ready or has failed. */
+  #launch(thread: ThreadIndex): Promise<void> {
+    const { worker, control } = this.#spawn(thread);
     worker.unref();
-    control.ready().then(
+    return control.ready().then(
       () => {
         this.#failedStarts[thread] = 0;
       },
@@ -273,6 +313,10 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
       () => void worker.terminate(),
     );
   }
+}
+
+function pauseMsAfter(failures: number): number {
+  return Math.min(RESPAWN_MS * 2 ** failures, RESPAWN_MS_MAX);
 }
 
 function exitError(name: string, code: number, cause: unknown): TangoError {

@@ -2,12 +2,12 @@
 import type { MessagePort } from 'node:worker_threads';
 import { Flight } from '../shared-memory/flight.ts';
 import { Idle, type PollTask } from '../shared-memory/idle.ts';
-import { performance, setImmediate } from '../shared-memory/real-time.ts';
-import type { ThreadIndex } from '../shared-memory/thread-table.ts';
+import { performance, setImmediate, setTimeout } from '../shared-memory/real-time.ts';
+import type { ThreadIndex, ThreadTable } from '../shared-memory/thread-table.ts';
 import type { Actor } from './actor.ts';
 import { ActorHost } from './actor-host.ts';
 import { exposeControl } from './control.ts';
-import { type LogBuffers, LogMemory } from './log-memory.ts';
+import type { LogBuffers, LogMemory } from './log-memory.ts';
 import type { ActorId } from './message.ts';
 import { hostLookupOf } from './placement.ts';
 import { Counter, Tally } from './thread-counters.ts';
@@ -17,6 +17,8 @@ export interface ActorThreadData {
   readonly buffers: LogBuffers;
   readonly thread: ThreadIndex;
   readonly control: MessagePort;
+  /** The thread's incarnation. If the index has a stand-in, the thread is not the tenant until takeOver(). */
+  readonly incarnation: number;
 }
 
 /**
@@ -53,6 +55,8 @@ export interface HostedActors {
   readonly watched?: Promise<void>;
   /** Called in a flight when the log is closed, BEFORE the thread exits. */
   readonly finish?: () => void;
+  /** Releases the files of a stand-in. The files of a thread are closed when it exits. */
+  readonly release?: () => void;
   /**
    * If true, the thread yields to its event loop after work, and sleeps as soon as it is idle. The gateway to
    * etcd sets it, and so do the maintainer and the housekeeper of a shared store.
@@ -62,16 +66,32 @@ export interface HostedActors {
   readonly hosted?: (host: Pick<ActorHost, 'flush' | 'msUntilTimer'>) => void;
 }
 
-/** Starts running this thread's actors, and returns immediately. They run until the owner calls stop(). */
-export function runActorThread(
-  data: ActorThreadData,
-  actorsOn: (memory: LogMemory, flight: Flight) => HostedActors,
-): void {
-  const memory = new LogMemory(data.buffers);
-  const flight = new Flight(memory.threads, data.thread);
-  const { specs, adopt, watched, finish, hosted, servesIo = false } = actorsOn(memory, flight);
+/**
+ * Takes over from the stand-in, if there is one. Resolves to false if the log is closed first, and the thread
+ * must then exit.
+ *
+ * @param isPrepared Returns whether the thread can serve as the tenant. Until then, the stand-in continues.
+ */
+export async function takeOver(
+  { thread, incarnation }: ActorThreadData,
+  threads: ThreadTable,
+  isPrepared: () => boolean,
+): Promise<boolean> {
+  while (
+    threads.hasStandIn(thread) &&
+    !(isPrepared() && threads.tryTakeOver(thread, incarnation))
+  ) {
+    if (threads.isStandInClosed(thread)) return false;
+    await new Promise<void>((resolve) => setTimeout(resolve, 1));
+  }
+  return true;
+}
+
+/** Creates the host for the index of `flight`, and starts the actors. */
+export function startActors(memory: LogMemory, flight: Flight, actors: HostedActors): ActorHost {
+  const { specs, adopt, hosted } = actors;
   const host = new ActorHost({
-    thread: data.thread,
+    thread: flight.thread,
     threads: memory.threads,
     grid: memory.grid(),
     threadOfActor: hostLookupOf(memory.hosts),
@@ -85,6 +105,19 @@ export function runActorThread(
   for (const { id, actor } of specs) host.add(id, actor);
   flight.leave();
   hosted?.(host);
+  return host;
+}
+
+/** Starts running this thread's actors, and returns immediately. They run until the owner calls stop(). */
+export function runActorThread(
+  data: ActorThreadData,
+  memory: LogMemory,
+  createActors: (flight: Flight) => HostedActors,
+): void {
+  const flight = new Flight(memory.threads, data.thread);
+  const actors = createActors(flight);
+  const { watched, finish, servesIo = false } = actors;
+  const host = startActors(memory, flight, actors);
   let stopped = false;
   const counters = new Tally(memory.counters.recordOf(data.thread));
   const task: PollTask = {

@@ -23,15 +23,18 @@ export interface TableId {
   readonly bytes: number;
 }
 
+export interface Table {
+  readonly id: TableId;
+  readonly buffer: SharedArrayBuffer;
+}
+
 type Request = { kind: 'request'; id: TableId; replyTo: string; repeats: number };
 type RegistryMessage =
   | Request
   | { kind: 'allocated' | 'chosen'; id: TableId; buffer: SharedArrayBuffer }
   | { kind: 'started' | 'announcedAll' };
 
-interface Registered {
-  readonly id: TableId;
-  readonly buffer: SharedArrayBuffer;
+interface Registered extends Table {
   readonly sinceMs: number;
 }
 
@@ -83,9 +86,30 @@ export class TableRequest {
   }
 }
 
-/** Runs a registry in this thread until it exits. */
-export function serveTables(memory: LogMemory, isStandby: boolean): void {
-  if (memory.tableChannel !== undefined) new TableRegistry(memory, memory.tableChannel, isStandby);
+/** The tables that the owner has allocated before the registries were started. */
+export class OwnTables {
+  /** The tables by position. They are released together with the owner's views. */
+  readonly #tables = new Map<number, { id: TableId; buffer: WeakRef<SharedArrayBuffer> }>();
+
+  /** Returns the table's memory. Throws if it has to be allocated, and that fails. */
+  bufferOf(id: TableId): SharedArrayBuffer {
+    const buffer = this.#tables.get(id.position)?.buffer.deref() ?? allocateTable(id.bytes);
+    this.#tables.set(id.position, { id, buffer: new WeakRef(buffer) });
+    return buffer;
+  }
+
+  list(): Table[] {
+    return [...this.#tables.values()].flatMap(({ id, buffer: weak }) => {
+      const buffer = weak.deref();
+      return buffer === undefined ? [] : [{ id, buffer }];
+    });
+  }
+}
+
+/** Runs a registry in this thread until it exits. It starts with `tables`, which the owner has allocated. */
+export function serveTables(memory: LogMemory, isStandby: boolean, tables: readonly Table[]): void {
+  const name = memory.tableChannel;
+  if (name !== undefined) new TableRegistry(memory, name, isStandby, tables);
 }
 
 class TableRegistry {
@@ -99,12 +123,13 @@ class TableRegistry {
   /** The requests that wait for the other registry's tables. Undefined once those have arrived. */
   #deferred: Request[] | undefined = [];
 
-  constructor(memory: LogMemory, name: string, isStandby: boolean) {
+  constructor(memory: LogMemory, name: string, isStandby: boolean, tables: readonly Table[]) {
     this.#memory = memory;
     this.#isStandby = isStandby;
     this.#channel = new BroadcastChannel(name);
     this.#channel.onmessage = (event) => this.#receive((event as MessageEvent).data);
     this.#channel.unref();
+    for (const { id, buffer } of tables) this.#announce(this.#add(id, buffer));
     this.#channel.postMessage({ kind: 'started' } satisfies RegistryMessage);
   }
 

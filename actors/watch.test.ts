@@ -40,7 +40,7 @@ const THREAD = `
     const { ThreadTable } = await import(table);
     const place = { address, threads: new ThreadTable(buffer), monitor: 0 };
     if (thread === undefined) await watchThreads(place);
-    else globalThis.watched = new MonitorConnection(place, thread, incarnation);
+    else globalThis.watched = new MonitorConnection(place, thread, incarnation).connect();
     globalThis.watched?.introduced.then(() => {
       place.threads.beat(thread);
       while (busy);
@@ -123,7 +123,7 @@ function untilHeard({ heard }: Bench, connections: number): Promise<void> {
 /** Waits until the monitor has handled the earlier events, by letting another thread come and go. */
 async function untilMonitorIsIdle(bench: Bench): Promise<void> {
   const last = THREADS - 1;
-  const own = new MonitorConnection(bench.place, last, claim(bench, last));
+  const own = new MonitorConnection(bench.place, last, claim(bench, last)).connect();
   await within(DEADLINE_MS, 'the introduction', own.introduced);
   own.leave();
   await until('the exit is detected', () => bench.table.state(last) === EXITED);
@@ -201,7 +201,7 @@ watching('reconnects to the current monitor until it has left', async () => {
   await new Promise<void>((resolve) => server.listen(pathOf(bench), resolve));
   // If the first thread reconnected after it had left, it would do so before the second thread reconnects.
   for (const thread of [2, 3]) {
-    const own = new MonitorConnection(bench.place, thread, claim(bench, thread));
+    const own = new MonitorConnection(bench.place, thread, claim(bench, thread)).connect();
     for (let expected = 1; expected <= 3; expected++) {
       await until(
         'a connection',
@@ -232,7 +232,7 @@ inLongRun(watching)(
   async () => {
     const bench = fresh();
     const victims = [await watched(bench, 2), await watched(bench, 3)];
-    const own = new MonitorConnection(bench.place, 4, claim(bench, 4));
+    const own = new MonitorConnection(bench.place, 4, claim(bench, 4)).connect();
     const first = await monitor(bench);
     await untilHeard(bench, 3);
     await victims[0].terminate();
@@ -275,7 +275,7 @@ watching(
 
 watching('does not make a thread that leaves wait for its introduction', async () => {
   const bench = fresh();
-  const own = new MonitorConnection(bench.place, 2, claim(bench, 2));
+  const own = new MonitorConnection(bench.place, 2, claim(bench, 2)).connect();
   own.leave();
   await within(DEADLINE_MS, 'the end of the introduction', own.introduced);
 });

@@ -85,7 +85,7 @@ function parse(line: string): Introduction | undefined {
   }
 }
 
-/** A thread's connection to the monitor. It reconnects automatically until leave() is called. */
+/** A thread's connection to the monitor. After connect(), it reconnects automatically until leave(). */
 export class MonitorConnection {
   /**
    * Resolves once this thread's death is guaranteed to be detected, or after leave(). If the thread dies
@@ -109,7 +109,12 @@ export class MonitorConnection {
     this.introduced = new Promise((resolve) => {
       this.#onIntroduced = resolve;
     });
-    this.#connect();
+  }
+
+  /** Starts connecting, unless that has been done. Call it once the monitor's thread has been created. */
+  connect(): this {
+    if (this.#socket === undefined && !this.#left) this.#connect();
+    return this;
   }
 
   /** Disconnects. Call it after the thread's last write to shared memory, and BEFORE releasing its index. */

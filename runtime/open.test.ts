@@ -503,7 +503,6 @@ opening('has no side effects on import', async () => {
 
 const TRIGGERS: Record<string, (tango: Tango) => unknown> = {
   'its handle is read': (tango) => ({ ...tango }).handle,
-  'it is trimmed': ({ log }) => log.trimPrefix(1),
   'it begins to fill': ({ log }) => {
     for (let i = 0; i < 200; i++) log.appendSync(new Uint8Array(32 * KIB));
   },

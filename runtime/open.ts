@@ -10,11 +10,13 @@ import { applyPlacement, hostingThreads, placeActors } from '../actors/placement
 import { firstProjection, NO_SEQUENCER } from '../actors/projection.ts';
 import { Attachment, Registrar } from '../actors/registrar.ts';
 import { threadEntry } from '../actors/start-thread.ts';
+import { OwnTables } from '../actors/table-registry.ts';
 import { MonitorConnection, monitorLocation } from '../actors/watch.ts';
 import { abortedError, checkKeys } from '../common/arguments.ts';
 import { throwIfOldBun } from '../common/other-runtimes.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { Flight } from '../shared-memory/flight.ts';
+import { setTimeout } from '../shared-memory/real-time.ts';
 import type {
   Backend,
   BackendClient,
@@ -30,7 +32,7 @@ import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import type { LinkKind } from './log/client-options.ts';
 import { Deadline } from './log/deadline.ts';
 import type { LogClient } from './log/log-client.ts';
-import { MailboxLink, type MailboxLinkOptions } from './log/mailbox-link.ts';
+import { MailboxLink } from './log/mailbox-link.ts';
 import { memoryError } from './log/memory-error.ts';
 import { closedError } from './log/open-state.ts';
 import type { Procedure } from './log/procedure.ts';
@@ -40,6 +42,7 @@ import { checkLink, directoryOf, type OpenOptions, processesOf } from './options
 import { repair } from './recovery/repair.ts';
 import { buildSequencer } from './recovery/sequencer-build.ts';
 import { type StalledMessage, Supervision } from './recovery/supervision.ts';
+import { StandIns } from './stand-ins.ts';
 import { Tango } from './tango.ts';
 import { checkHandle, type TangoHandle, type TangoParts } from './tango-handle.ts';
 
@@ -57,10 +60,8 @@ export interface AttachOptions {
   readonly link?: LinkKind | undefined;
 }
 
-/**
- * A log of at least this size cannot fill up before the actor threads have started. See startActorThreads().
- */
-const LARGE_LOG_BYTES = 64 * 2 ** 20;
+/** How often attach() checks whether the actor threads have taken over from their stand-ins. */
+const HAND_OVER_POLL_MS = 2;
 
 /** Like the package's open(), but without the built-in objects. */
 export async function open(options: OpenOptions = {}): Promise<Tango> {
@@ -107,27 +108,36 @@ function installFirstProjection({ memory, options, startsEmpty }: Backend): void
   applyPlacement(memory.hosts, placeActors(hostingThreads(options), storageUnits));
 }
 
-/** Makes the calling thread the owner of a loaded log, and starts the actor threads. */
+/** Makes the calling thread the owner of a loaded log, and starts the actor threads or their stand-ins. */
 async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): Promise<T> {
   const { buffers, memory, times } = backend;
-  const { link: kind, actorThreads, compactAt } = backend.options;
+  const { link: kind, actorThreads, compactAt, durability } = backend.options;
   const thread = memory.threads.claim(actorThreads, actorThreads + 1);
   const incarnation = memory.threads.incarnation(thread);
   const { forBackendThread, forAttachedThreads } = backend.share(incarnation);
   const flight = new Flight(memory.threads, thread);
   const watch = newAddress();
+  const watched = new MonitorConnection(monitorLocation(memory, watch), thread, incarnation);
   const supervision = new Supervision(memory);
-  const system = await startActorThreads(backend, { flight, watch, supervision, forBackendThread });
-  const cleanups: Cleanups = [() => system.terminate(), () => supervision.end()];
+  const tables = new OwnTables();
+  const cleanups: Cleanups = [() => supervision.end(), () => watched.leave()];
   try {
+    const context = { flight, watch, watched, supervision, tables, forBackendThread };
+    const system = await createActorSystem(backend, context);
+    cleanups.unshift(() => system.terminate());
+    const standIns = hasStandIns(backend) ? new StandIns(backend, system, flight) : undefined;
+    if (durability === 'later' && standIns?.hasJournal) await standIns.startJournal();
     if (backend.signal?.aborted) throw abortedError(backend.signal);
     const registrar = await Registrar.listen(memory, flight, thread + 1);
     cleanups.push(() => registrar.close());
     const backendClient = await backend.connect();
-    const own = { memory, kind, flight, thread, incarnation, times };
-    const { link, watched } = linkThread(own, backendClient, watch, cleanups);
+    const own = { memory, kind, flight, thread, incarnation, times, standIns };
+    const link = new MailboxLink({ ...own, ...backendClient.linkOptions, repair });
+    cleanups.push(() => link.leave());
     supervision.begin(system, link);
-    link.client.startActors = system.startDeferred;
+    link.client.startActors = () => void (system.isRequested(0) || system.startThreads());
+    link.client.ownTables = () => (system.isRequested(0) ? undefined : tables);
+    await standIns?.load(forBackendThread);
     if (!backend.startsEmpty) await link.run(continueLog(link.client));
     const shared = { buffers, link: kind, times, compactAt, watch, registrar: registrar.address };
     const tango = new Type({
@@ -143,11 +153,13 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
         supervision.end();
         // Attached threads are notified first, so that their operations fail with ERR_CLOSED.
         await registrar.close();
+        standIns?.close();
         await system.close();
         await backend.close();
       },
     });
     await backend.start(link, tango);
+    standIns?.begin();
     return tango;
   } catch (error) {
     for (const cleanup of cleanups.reverse()) await cleanup();
@@ -155,37 +167,69 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
   }
 }
 
+/**
+ * Returns whether the log starts without threads. On the mailbox link, actors serve every request, and the
+ * gateway to etcd always has a thread. Under the permission model, open() must report forbidden threads.
+ */
+function hasStandIns({ options, memory }: Backend): boolean {
+  return (
+    options.link === 'direct' && !memory.capabilities.isRemote && process.permission === undefined
+  );
+}
+
 interface OwnerContext {
   readonly flight: Flight;
   /** The address of the monitor, which detects threads that exit. */
   readonly watch: SocketAddress;
+  readonly watched: MonitorConnection;
   readonly supervision: Supervision;
+  readonly tables: OwnTables;
   readonly forBackendThread: BackendThreadData | undefined;
 }
 
-/**
- * Starts the actor threads and waits for them. If the owner can use the log without them, resolves at once
- * and leaves the start to ActorSystem.startDeferred().
- */
-function startActorThreads(
-  { buffers, memory, options, times, startsEmpty }: Backend,
-  { flight, watch, supervision, forBackendThread }: OwnerContext,
+/** Unless the log has stand-ins, starts the actor threads and waits for them. */
+function createActorSystem(
+  backend: Backend,
+  { flight, watch, watched, supervision, tables, forBackendThread }: OwnerContext,
 ): Promise<ActorSystem<LogThreadData>> {
-  // On the direct link the owner performs the actors' steps itself, so it can use an empty log at once. Only
-  // the actors reclaim trimmed memory, though: a small log could run out of slots before they have started.
-  const waits = options.link !== 'direct' || !startsEmpty || options.logBytes < LARGE_LOG_BYTES;
+  const { buffers, memory, times } = backend;
+  let hasWarned = false;
   return ActorSystem.start<LogThreadData>(
     {
       buffers,
       memory,
       flight,
       entry: threadEntry('runtime/log-worker'),
-      extra: { times, watch, backend: forBackendThread },
+      extra: {
+        times,
+        watch,
+        backend: forBackendThread,
+        get tables() {
+          return tables.list();
+        },
+      },
+      onSpawn: (thread) => {
+        if (thread !== memory.sizes.actorThreads - 1) return;
+        watched.connect();
+        supervision.watchMonitor();
+      },
+      onFailedStart: (cause) => {
+        if (!hasWarned) warnOfFailedStart(cause);
+        hasWarned = true;
+      },
       whenReplaceable: (thread, closing) => supervision.whenReplaceable(thread, closing),
       onMessage: (_thread, message) => supervision.onMessage(message as StalledMessage),
     },
-    waits,
+    hasStandIns(backend),
   );
+}
+
+function warnOfFailedStart(cause: unknown): void {
+  const text =
+    'a thread of the log could not be started. Until a retry succeeds, the thread that opened the log ' +
+    "does its work, attach() waits, and changes with durability: 'later' wait for the disk";
+  const detail = (cause as Error).message;
+  process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_THREAD_NOT_STARTED', detail });
 }
 
 /** Builds the sequencer of a log that may have entries, and verifies a store's file. Writes no entries. */
@@ -193,24 +237,6 @@ function* continueLog(client: LogClient): Procedure<void> {
   // As after a failover, the sequencer learns the last positions of each stream by scanning the log.
   yield* buildSequencer(client, new Deadline(client));
   if (client.memory.sizes.hasWindow) yield* verifyState(client);
-}
-
-/** Connects the calling thread to the log and to the monitor, and adds the cleanups for both connections. */
-function linkThread(
-  own: Omit<MailboxLinkOptions, 'repair'>,
-  { linkOptions }: BackendClient,
-  watch: SocketAddress,
-  cleanups: Cleanups,
-): { readonly link: MailboxLink; readonly watched: MonitorConnection } {
-  const link = new MailboxLink({ ...own, ...linkOptions, repair });
-  cleanups.push(() => link.leave());
-  const watched = new MonitorConnection(
-    monitorLocation(own.memory, watch),
-    own.thread,
-    own.incarnation,
-  );
-  cleanups.push(() => watched.leave());
-  return { link, watched };
 }
 
 /** Like the package's attach(), but without the built-in objects. */
@@ -243,11 +269,23 @@ export async function attachAs<T extends Tango>(
     const backendClient = await connectBackend(handle, { memory, link: kind });
     const flight = new Flight(memory.threads, thread);
     const own = { memory, kind, flight, thread, incarnation, times: handle.times };
-    const { link, watched } = linkThread(own, backendClient, handle.watch, cleanups);
+    const link = new MailboxLink({ ...own, ...backendClient.linkOptions, repair });
+    const watched = new MonitorConnection(
+      monitorLocation(memory, handle.watch),
+      thread,
+      incarnation,
+    );
+    cleanups.push(
+      () => link.leave(),
+      () => watched.leave(),
+    );
     stopWaiting = () => watched.leave();
     // The monitor must know this thread BEFORE another thread may have to wait for it. Otherwise its exit in
     // the middle of a step would go unnoticed.
-    await link.keepAliveUntil(watched.introduced);
+    await link.keepAliveUntil(watched.connect().introduced);
+    // The actors must not depend on the owner's event loop either.
+    while (memory.threads.hasStandIns() && !hasOwnerClosed)
+      await new Promise<void>((resolve) => setTimeout(resolve, HAND_OVER_POLL_MS));
     const { isOwnerGone } = attachment;
     const closeShared = (): Promise<void> => attachment.leave();
     tango = new Type({ handle, memory, link, backendClient, watched, isOwnerGone, closeShared });

@@ -71,10 +71,10 @@ export class Tango implements AsyncDisposable {
   constructor(parts: TangoParts, types: readonly ObjectType<unknown>[] = []) {
     const { link, memory, handle } = parts;
     this.#parts = parts;
-    // Reading the handle starts any deferred actor threads, because threads that attach need the monitor. It
-    // is an own property so that `{ ...tango }` includes it.
+    // Reading the handle starts the actor threads, because threads that attach must not depend on the owner's
+    // event loop. It is an own property so that `{ ...tango }` includes it.
     const get = (): TangoHandle => {
-      parts.system?.startDeferred();
+      void parts.system?.startThreads();
       return handle;
     };
     Object.defineProperty(this, 'handle', { get, enumerable: true, configurable: true });

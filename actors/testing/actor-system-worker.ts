@@ -40,10 +40,10 @@ function start(data: TestThreadData): void {
   if (behaviour === 'throw') {
     throw new TangoError('ERR_CORRUPT', 'broken on purpose', { epoch: data.thread });
   }
-  const { threads } = new LogMemory(data.buffers);
-  const successor = threads.incarnation(data.thread) > data.behaviours.length;
+  const memory = new LogMemory(data.buffers);
+  const successor = data.incarnation > data.behaviours.length;
   if (behaviour === 'exit' || (behaviour === 'exit-later' && successor)) process.exit(3);
-  runActorThread(data, (memory) => {
+  runActorThread(data, memory, () => {
     const adopt = (id: ActorId): Actor => {
       const quiescence = new Quiescence(memory.threads);
       const unit = memory.unit(unitIndexOf(id));

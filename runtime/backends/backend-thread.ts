@@ -7,9 +7,8 @@
  */
 
 import type { HostedActors } from '../../actors/actor-thread.ts';
-import type { LogMemory } from '../../actors/log-memory.ts';
-import type { ClientTimes } from '../log/client-options.ts';
 import type { ActorThread } from '../log/log-client.ts';
+import type { BackendTask } from '../recovery/housekeeper.ts';
 import type { BackendThreadData } from './backend.ts';
 
 /** Loads the code of the backend's actor, and returns the function that creates the actor. */
@@ -32,13 +31,11 @@ export async function loadBackendActor(
   }
 }
 
-/** Starts what the backend runs on the event loop of the housekeeper's thread, if anything. */
-export async function startBackendWatch(
+/** Loads the periodic task that the backend adds to the housekeeper, if there is one. */
+export async function loadBackendTask(
   backend: BackendThreadData | undefined,
-  memory: LogMemory,
-  times: ClientTimes,
-): Promise<void> {
-  if (backend?.kind !== 'shared') return;
-  const { watchProcesses } = await import('../processes/process-watch.ts');
-  watchProcesses({ memory, times }, backend.store);
+): Promise<((on: ActorThread) => BackendTask) | undefined> {
+  if (backend?.kind !== 'shared') return undefined;
+  const { processWatchTask } = await import('../processes/process-watch.ts');
+  return (on) => processWatchTask(on, backend.store);
 }

@@ -14,12 +14,13 @@
  * these interfaces, or reads a flag of `LogMemory.capabilities`.
  */
 
+import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { ClusterMembership } from '../cluster/join-log.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import type { ClientTimes, LinkKind } from '../log/client-options.ts';
-import type { LogClient } from '../log/log-client.ts';
+import type { ActorThread, LogClient } from '../log/log-client.ts';
 import type { MailboxLink, MailboxLinkOptions } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
@@ -34,7 +35,7 @@ import type { FlushableLog } from './closing.ts';
  *
  * The owner calls these methods once each, in this order. The drain is the wait for operations in progress.
  *
- *   opening   load ─▶ share ─▶ (actor threads start) ─▶ connect ─▶ start
+ *   opening   load ─▶ share ─▶ (actor threads may start) ─▶ connect ─▶ loadStandIn ─▶ start
  *   closing   beginClose ─▶ (drain) ─▶ afterDrain ─▶ beforeThreadsStop ─▶ (actor threads stop) ─▶ close
  *
  * Opening can fail at any step, and the owner then calls only close(). A failed open must leave the log's
@@ -70,6 +71,13 @@ export interface Backend {
 
   /** Creates the owner's client. Attached threads get their clients from connectBackend(). */
   connect(): Promise<BackendClient>;
+
+  /**
+   * Loads the code with which the owner stands in for the backend thread, and returns the function that
+   * creates the actor. That function is called AFTER start(). A backend without a journal or a maintainer
+   * does not have this method.
+   */
+  loadStandIn?(): Promise<(on: ActorThread) => HostedActors>;
 
   /**
    * Makes the log writable. This is the last step of opening: once it has resolved, open() succeeds.

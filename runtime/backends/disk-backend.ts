@@ -5,6 +5,7 @@
  * journal are in runtime/store/ and runtime/journal/, which are loaded on demand.
  */
 import { isMainThread } from 'node:worker_threads';
+import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { asSignal } from '../../common/arguments.ts';
 import type { TangoError } from '../../common/tango-error.ts';
@@ -13,7 +14,7 @@ import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import { isJournalMissing } from '../log/client-options.ts';
 import { checkCanBecomeDurable, untilDurable } from '../log/durable-results.ts';
-import type { LogClient } from '../log/log-client.ts';
+import type { ActorThread, LogClient } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
@@ -124,6 +125,11 @@ class DiskBackend extends MemoryBackend {
     return connectToDisk(thread, this.#access(), this.#recovered);
   }
 
+  async loadStandIn(): Promise<(on: ActorThread) => HostedActors> {
+    const { journalOn } = await import('../journal/journal.ts');
+    return (on) => journalOn(on, this.#access().store, this.#store.takeOpened());
+  }
+
   override async start(link: MailboxLink, log: FlushableLog): Promise<void> {
     await this.#store.startJournal(link);
     flushBeforeExit(log, this.memory);
@@ -174,7 +180,7 @@ export async function connectToDisk(
   // On the direct link, a thread that waits for the disk writes the file itself if the journal is idle.
   const ownStep =
     store !== undefined && link === 'direct'
-      ? (await import('../journal/caller-step.ts')).callerSteps(store)
+      ? (await import('../journal/caller-step.ts')).callerSteps(store, recovered !== undefined)
       : undefined;
   return new DiskBackendClient(memory, { waitsForDisk, ownStep }, recovered);
 }

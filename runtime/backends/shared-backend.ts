@@ -4,18 +4,20 @@
  * memory. The code is in runtime/processes/, which is loaded on demand.
  */
 
+import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { DISK_FAILED, DISK_FULL, STORE_REPLACED } from '../../actors/sequencer.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
 import { unflushedChangesError } from '../log/disk-error.ts';
+import type { ActorThread } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Views } from '../objects/views.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import type { SharedFileClient } from '../processes/shared-file-client.ts';
 import type { SharedStore } from '../processes/shared-store.ts';
-import type { SharedStoreLocation } from '../processes/store-access.ts';
+import type { SharedStoreLocation, StoreAccess } from '../processes/store-access.ts';
 import type { DirectoryLock } from '../store/directory-lock.ts';
 import type { Recovered } from '../store/disk-store.ts';
 import { isFull } from '../store/file-system.ts';
@@ -41,6 +43,7 @@ class SharedDiskBackend extends MemoryBackend {
   override readonly startsEmpty = false;
   readonly #store: SharedStore;
   #recovered: Recovered | undefined;
+  #access: StoreAccess | undefined;
   /** Set once start() has succeeded. */
   #log: FlushableLog | undefined;
   /** The directory's lock, which this process holds while it migrates the store. */
@@ -63,13 +66,18 @@ class SharedDiskBackend extends MemoryBackend {
     };
   }
 
-  override connect(): Promise<BackendClient> {
+  override async connect(): Promise<BackendClient> {
+    const { openStoreAccess } = await import('../processes/store-access.ts');
+    this.#access = await openStoreAccess(this.#location);
     const waitsForDisk = this.options.durability === 'commit';
-    return connectToSharedDisk(
-      this.memory,
-      { sharedStore: this.#location, waitsForDisk },
-      this.#recovered,
-    );
+    return clientWith(this.#access, this.memory, waitsForDisk, this.#recovered);
+  }
+
+  /** The stand-in borrows the owner's files. It cannot grow the store, which writers then do themselves. */
+  async loadStandIn(): Promise<(on: ActorThread) => HostedActors> {
+    const { maintainerWith } = await import('../processes/file-maintainer.ts');
+    assert(this.#access !== undefined, 'connect() must be called first');
+    return maintainerWith({ ...this.#access, descriptors: [], close: () => {} });
   }
 
   override async start(_link: MailboxLink, log: FlushableLog): Promise<void> {
@@ -121,22 +129,29 @@ class SharedDiskBackend extends MemoryBackend {
   }
 }
 
-/** @param recovered The statistics of opening the store, which only the owner has. */
 export async function connectToSharedDisk(
   memory: LogMemory,
   {
     sharedStore,
     waitsForDisk,
   }: { readonly sharedStore?: SharedStoreLocation | undefined; readonly waitsForDisk?: boolean },
-  recovered?: Recovered,
 ): Promise<BackendClient> {
   assert(sharedStore !== undefined, 'the handle must say where the store is');
-  const [{ openStoreAccess }, { SharedFileClient }, { statsOf }] = await Promise.all([
-    import('../processes/store-access.ts'),
+  const { openStoreAccess } = await import('../processes/store-access.ts');
+  return clientWith(await openStoreAccess(sharedStore), memory, waitsForDisk);
+}
+
+/** @param recovered The statistics of opening the store, which only the owner has. */
+async function clientWith(
+  access: StoreAccess,
+  memory: LogMemory,
+  waitsForDisk: boolean | undefined,
+  recovered?: Recovered,
+): Promise<BackendClient> {
+  const [{ SharedFileClient }, { statsOf }] = await Promise.all([
     import('../processes/shared-file-client.ts'),
     import('../store/process-files.ts'),
   ]);
-  const access = await openStoreAccess(sharedStore);
   const linkOptions: BackendClient['linkOptions'] = {
     waitsForDisk,
     upstream: (client) => new SharedFileClient(client, access),

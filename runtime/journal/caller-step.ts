@@ -8,8 +8,14 @@ import { join } from 'node:path';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import type { InlineSync } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { DiskFolder, type FileCheck, type FileIdentity, fileCheck } from '../store/disk-folder.ts';
-import { type Folder, isFailedSync } from '../store/file-system.ts';
+import {
+  borrowedFolder,
+  DiskFolder,
+  type FileCheck,
+  type FileIdentity,
+  fileCheck,
+} from '../store/disk-folder.ts';
+import { isFailedSync, type StoreFolder } from '../store/file-system.ts';
 import { LogBatches } from '../store/log-batches.ts';
 import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../store/store-file.ts';
@@ -21,21 +27,30 @@ export interface StoreLocation {
   readonly file: FileIdentity;
 }
 
-/** Returns the function with which a thread's link creates its CallerStep. */
-export function callerSteps({ directory, file }: StoreLocation): (client: LogClient) => CallerStep {
-  const path = join(directory, STORE_NAME);
-  return (client) => new CallerStep(client, new DiskFolder(directory), fileCheck(path, file));
+/**
+ * Returns the function with which a thread's link creates its CallerStep. An attached thread opens the file
+ * itself: a failed sync is reported once per open file, and the thread may die before it has passed that on.
+ */
+export function callerSteps(
+  { directory, file }: StoreLocation,
+  isOwner: boolean,
+): (client: LogClient) => CallerStep {
+  return (client) => {
+    const descriptor = client.memory.sharedFile.descriptor();
+    const folder = isOwner ? borrowedFolder(descriptor, directory) : new DiskFolder(directory);
+    return new CallerStep(client, folder, fileCheck(join(directory, STORE_NAME), file));
+  };
 }
 
 export class CallerStep implements InlineSync {
   readonly #client: LogClient;
-  readonly #folder: Folder;
+  readonly #folder: StoreFolder;
   readonly #isCurrentFile: FileCheck;
   #store: StoreFile | undefined;
   #step: JournalStep | undefined;
   isClosed = false;
 
-  constructor(client: LogClient, folder: Folder, isCurrentFile: FileCheck) {
+  constructor(client: LogClient, folder: StoreFolder, isCurrentFile: FileCheck) {
     this.#client = client;
     this.#folder = folder;
     this.#isCurrentFile = isCurrentFile;

@@ -1,6 +1,7 @@
 /**
- * The journal actor follows the log and writes it to disk. It has its own thread, because disk calls block.
- * It reads entries inside a flight, like any reader, and leaves the flight before it waits for the disk.
+ * The journal actor follows the log and writes it to disk. It shares its thread with no other actor,
+ * because disk calls block. It reads entries inside a flight, like any reader, and leaves the flight before
+ * it waits for the disk.
  *
  * While no thread is waiting for the journal, it releases the file's write lock (WriteLock), so that
  * application threads (*callers*) can write batches themselves (caller-step.ts). If the journal's thread
@@ -21,9 +22,9 @@ import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { fillPosition } from '../log/chain.ts';
 import { Deferred } from '../log/deferred.ts';
 import { type ActorThread, clientOn, type LogClient } from '../log/log-client.ts';
-import { beginAppends, checkOverwrites } from '../store/begin-appends.ts';
-import { DiskFolder, type FileCheck, fileCheck } from '../store/disk-folder.ts';
-import { type Folder, isFailedSync, isFull } from '../store/file-system.ts';
+import { beginAppends, checkOverwrites, type OpenedStore } from '../store/begin-appends.ts';
+import { borrowedFolder, type FileCheck, fileCheck } from '../store/disk-folder.ts';
+import { isFailedSync, isFull, type StoreFolder } from '../store/file-system.ts';
 import { LogBatches } from '../store/log-batches.ts';
 import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { isWorthShrinking, ShrinkSchedule } from '../store/shrinking.ts';
@@ -69,7 +70,7 @@ interface Request extends RequestHead {
 export class Journal implements Actor {
   readonly role = 'journal';
   readonly #client: LogClient;
-  readonly #folder: Folder;
+  readonly #folder: StoreFolder;
   readonly #isCurrentFile: FileCheck;
   readonly #reply = new Message();
   #requests: Request[] = [];
@@ -92,10 +93,19 @@ export class Journal implements Actor {
   /** Callers are expected to continue writing the file until this time. */
   #callersActiveUntilMs = 0;
 
-  constructor(client: LogClient, folder: Folder, isCurrentFile: FileCheck) {
+  /** @param opened The end of the file, if this thread has just opened the store. */
+  constructor(
+    client: LogClient,
+    folder: StoreFolder,
+    isCurrentFile: FileCheck,
+    opened?: OpenedStore,
+  ) {
     this.#client = client;
     this.#folder = folder;
     this.#isCurrentFile = isCurrentFile;
+    if (opened === undefined) return;
+    this.#steps = this.#stepsFor(opened);
+    this.#seenMark = opened.writer.mark;
   }
 
   start(context: ActorContext): void {
@@ -321,7 +331,6 @@ export class Journal implements Actor {
   }
 
   #currentStore(): StoreFile {
-    // Open the file only once, because the process may have dropped its privileges since.
     const store = (this.#store ??= openStore(this.#folder));
     if (store === undefined || !this.#isCurrentFile(store.file)) throw new StoreReplaced();
     return store;
@@ -343,13 +352,17 @@ export class Journal implements Actor {
     const { end, window, mayHaveTrims } = new StoreScanner(file, STORE_NAME, shape).read();
     if (mayHaveTrims) client.memory.sharedFile.recordTrims(end.number, end.mark);
     if (end.mark < client.memory.sequencer.durableMark()) throw new StoreReplaced();
-    const batches = new LogBatches(client, shape.segmentBytes);
-    const writer = new SegmentWriter(file, shape, end);
-    const steps = new JournalStep(client, writer, batches, this.#isCurrentFile);
-    steps.window = window;
+    const steps = this.#stepsFor({ writer: new SegmentWriter(file, shape, end), window });
     // The previous writer may have synced a batch without announcing it. Announce it now: if all threads
     // are waiting for grants, no further batch would be written.
     steps.announce();
+    return steps;
+  }
+
+  #stepsFor({ writer, window }: OpenedStore): JournalStep {
+    const batches = new LogBatches(this.#client, writer.segmentBytes);
+    const steps = new JournalStep(this.#client, writer, batches, this.#isCurrentFile);
+    steps.window = window;
     return steps;
   }
 
@@ -416,10 +429,15 @@ function failureOf(error: unknown): number {
   return error instanceof StoreReplaced ? STORE_REPLACED : DISK_FAILED;
 }
 
-/** Creates the journal on the backend thread. */
-export function journalOn(on: ActorThread, { directory, file }: StoreLocation): HostedActors {
+/** Creates the journal, on the backend thread or in its stand-in. */
+export function journalOn(
+  on: ActorThread,
+  { directory, file }: StoreLocation,
+  opened?: OpenedStore,
+): HostedActors {
   const isCurrentFile = fileCheck(join(directory, STORE_NAME), file);
-  const actor = new Journal(clientOn(on), new DiskFolder(directory), isCurrentFile);
+  const folder = borrowedFolder(on.memory.sharedFile.descriptor(), directory);
+  const actor = new Journal(clientOn(on), folder, isCurrentFile, opened);
   const finish = (): void => actor.finish();
   return { specs: [{ id: clientActor(on.thread), actor }], adopt: () => undefined, finish };
 }

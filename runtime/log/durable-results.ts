@@ -154,6 +154,11 @@ export function checkCanBecomeDurable(client: LogAccess): void {
   if (reason === DISK_FAILED || reason === STORE_REPLACED) throw diskError(reason, MAY_BE_LOST);
 }
 
+/** Returns whether an async call may sync the store's file in its own thread. */
+export function isDiskFast({ journalStats }: LogAccess['memory']): boolean {
+  return journalStats[JournalStat.LAST_MS] < INLINE_SYNC_MS_MAX;
+}
+
 interface Waiter {
   readonly position: Position;
   readonly end: (rejection: TangoError | undefined) => void;
@@ -244,11 +249,10 @@ export class DurableResults {
     // Results are reported in order, so this one waits behind any earlier results, even if it is durable.
     if (isDurable && this.#waiting.length === 0) return end(undefined);
     this.#waiting.add({ position, end });
-    const { journalStats, writeLock, sizes } = this.#client.memory;
+    const { writeLock, sizes } = this.#client.memory;
     const canSync = this.#thread.inlineSync?.isClosed === false;
     const isAlone = canSync && this.#waiting.length === 1;
-    const isSyncFast =
-      writeLock.isAvailable && journalStats[JournalStat.LAST_MS] < INLINE_SYNC_MS_MAX;
+    const isSyncFast = writeLock.isAvailable && isDiskFast(this.#client.memory);
     this.#soloStreak = isAlone ? this.#soloStreak + 1 : 0;
     // A thread with several callers has other work to do, and leaves the sync to the journal. In a shared
     // store, however, other processes use the cores meanwhile, so waking another thread only adds work.

@@ -5,6 +5,7 @@ import { isUnitActor, type UnitId, unitIndex } from '../../actors/actor-ids.ts';
 import { knowsTail, type LogMemory, tailOf } from '../../actors/log-memory.ts';
 import { type ActorId, Message, MessageType } from '../../actors/message.ts';
 import { ProjectionMap } from '../../actors/projection.ts';
+import type { OwnTables } from '../../actors/table-registry.ts';
 import { Tally } from '../../actors/thread-counters.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
@@ -20,8 +21,8 @@ import { LogSpace } from './log-space.ts';
 import { fillRequest, type Procedure } from './procedure.ts';
 
 /**
- * Once a unit has used this much memory, any deferred actor threads are started, because only they reclaim
- * memory.
+ * Once a unit has used this much memory, the owner starts the actor threads. Its stand-ins reclaim no memory
+ * during a loop of appends that never waits.
  */
 const START_ACTORS_BYTES = 4 * 1024 * 1024;
 
@@ -130,8 +131,10 @@ export abstract class LogAccess {
   context!: ActorContext;
   /** Whether the thread is inside a blocking call. */
   isBlocked = false;
-  /** Starts the actor threads if the owner has deferred starting them. */
+  /** Starts the actor threads, if this thread is the owner and runs their stand-ins. */
   startActors = (): void => {};
+  /** Returns the owner's tables, as long as the table registries have not been started. */
+  ownTables = (): OwnTables | undefined => undefined;
   /**
    * Called after one in APPENDS_PER_TIMED fast-path appends. A loop of such appends never waits, so this is
    * where it can detect that the owner has exited (runtime/tango.ts).
@@ -322,7 +325,6 @@ export abstract class LogAccess {
   /** Asks a unit's actor to reclaim trimmed memory. The actor sends no reply. */
   requestReclaim(to: ActorId): void {
     assert(isUnitActor(to), 'only storage units have memory to reclaim');
-    this.startActors();
     const request = { to, type: MessageType.UNIT_RECLAIM, epoch: this.map.epoch };
     const message = fillRequest(this.outgoing, request);
     message.tenant = this.incarnation;

@@ -60,6 +60,19 @@ export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'mem
    * the journal writes the file.
    */
   readonly ownStep?: ((client: LogClient) => InlineSync) | undefined;
+  readonly standIns?: OwnerStandIns | undefined;
+}
+
+/** The actors that the owner runs until their threads have taken over (runtime/stand-ins.ts). */
+export interface OwnerStandIns {
+  /** Whether the journal, or the maintainer of a shared store, still runs in this thread. */
+  readonly hasJournal: boolean;
+  /** Starts the journal's thread. Resolves once it has taken over, or has failed to start. */
+  startJournal(): Promise<void>;
+  /** Delivers the messages and timers that are due, and returns true if there were any. */
+  poll(isBlocked: boolean): boolean;
+  msUntilTimer(): number;
+  stop(): void;
 }
 
 export class MailboxLink {
@@ -70,6 +83,7 @@ export class MailboxLink {
   /** Delays results until they are durable. Undefined if the log is not on disk. */
   readonly #disk: DurableResults | undefined;
   readonly #inlineSync: InlineSync | undefined;
+  readonly #standIns: OwnerStandIns | undefined;
   readonly #host: ActorHost;
   readonly #idle: Idle;
   readonly #pollTask: PollTask;
@@ -88,6 +102,7 @@ export class MailboxLink {
   constructor(options: MailboxLinkOptions) {
     const { memory, kind, flight, thread } = options;
     this.thread = thread;
+    this.#standIns = options.standIns;
     const membership: Membership = {
       ...membershipOf(memory),
       blocksJournalRestart: this.#blocksJournalRestart,
@@ -129,7 +144,11 @@ export class MailboxLink {
         return this.#processMessages();
       },
       shouldContinue: () => this.#isBusy(),
-      msUntilTimer: () => this.#host.msUntilTimer(),
+      msUntilTimer: () => {
+        // Unless this thread blocks, the event loop serves the timers of the stand-ins.
+        const standInMs = this.client.isBlocked ? this.#standIns?.msUntilTimer() : undefined;
+        return Math.min(this.#host.msUntilTimer(), standInMs ?? Infinity);
+      },
       yieldsAfterWork: () => this.client.settled !== settled,
       // Replies from etcd or other processes take milliseconds, so the event loop must not block to wait for
       // them.
@@ -260,11 +279,21 @@ export class MailboxLink {
   }
 
   /**
+   * Starts the thread that `durability: 'later'` needs. Returns undefined if it is running, and otherwise a
+   * promise that resolves once it runs or has failed to start.
+   */
+  prepareForLater(): Promise<void> | undefined {
+    return this.#standIns?.hasJournal ? this.#standIns.startJournal() : undefined;
+  }
+
+  /**
    * Returns the DurableResults that a call with this `durability` must wait for, or undefined if it need not
    * wait. A use of 'later' is recorded, so that close() reports changes that it cannot flush.
    */
   durableResultsFor(durability: Durability | undefined): DurableResults | undefined {
     if (durability !== 'later') return durability === undefined ? this.durableResults : this.#disk;
+    // Only a thread can flush in time while this thread is blocked. Until there is one, calls wait.
+    if (this.prepareForLater() !== undefined) return this.#disk;
     this.acknowledgesEarly = this.#disk !== undefined;
     if (this.acknowledgesEarly) this.client.memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 1;
     return undefined;
@@ -320,6 +349,7 @@ export class MailboxLink {
   /** Fails all pending operations with ERR_ACTOR_EXITED. Call it BEFORE releasing the thread's index. */
   leave(): void {
     if (this.#left) return;
+    this.#standIns?.stop();
     this.#inlineSync?.close();
     this.#disk?.requestSync();
     this.#host.poll();
@@ -337,7 +367,7 @@ export class MailboxLink {
     if (this.#left) return false;
     const hasWorked = this.#host.poll();
     if (hasWorked) this.client.counters.set(Counter.RECEIVED, this.#host.received);
-    return hasWorked;
+    return this.#standIns?.poll(this.client.isBlocked) === true || hasWorked;
   }
 
   /** Starts the idle timer. When it fires, an idle thread releases its chunks for other threads to use. */

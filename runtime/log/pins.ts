@@ -44,6 +44,8 @@ export function pinLog(
 ): Pin {
   const pins = pinsByClient.get(client);
   if (pins === undefined || signal?.aborted) return NO_PIN;
+  // Other processes retain history only for a process whose heartbeats arrive.
+  if (client.memory.sizes.isShared) client.startActors();
   return new OpenPin(pins, reader, position, signal);
 }
 

@@ -178,7 +178,9 @@ export class Views {
     // In a transaction, throw synchronously: its function would not notice a rejected promise.
     if (this.transactions.isInBody)
       throw inTransactionError('tango.object(), or another call that opens an object,');
-    return this.#opener.open(type, name, options, opener);
+    const open = (): Promise<O> => this.#opener.open(type, name, options, opener);
+    const isLater = durabilityIn(options) === 'later';
+    return (isLater ? this.link.prepareForLater() : undefined)?.then(open) ?? open();
   }
 
   /** Brings all views up to date with every call that has completed. Resolves to their position. */

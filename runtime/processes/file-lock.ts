@@ -66,6 +66,8 @@ export class FileLock {
     const file = this.#file;
     const { sequencer, storeProgress } = this.#client.memory;
     if (file.isClosed) throw diskError(JOURNAL_ENDED, 'nothing was changed');
+    // The sessions of a process that writes depend on its heartbeats, even while the owner is blocked.
+    this.#client.startActors();
     if (!file.hasJoined || !this.#access.tryLock()) return false;
     let isReady = false;
     try {

@@ -163,7 +163,11 @@ function throwUnlessTangoError(error: unknown): void {
 export async function loadMaintainer(
   location: SharedStoreLocation,
 ): Promise<(on: ActorThread) => HostedActors> {
-  const access = await openStoreAccess(location, true);
+  return maintainerWith(await openStoreAccess(location, true));
+}
+
+/** Returns the function that creates the maintainer. It closes `access` when it finishes. */
+export function maintainerWith(access: StoreAccess): (on: ActorThread) => HostedActors {
   return (on) => {
     const client = clientOn({
       ...on,

@@ -18,10 +18,11 @@ import { join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { LivenessReport, ProcessTable } from '../../shared-memory/process-table.ts';
-import { monotonicMs, setInterval } from '../../shared-memory/real-time.ts';
+import { monotonicMs } from '../../shared-memory/real-time.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import type { LogAccess } from '../log/log-access.ts';
+import type { BackendTask } from '../recovery/housekeeper.ts';
 import { SessionSurvey } from '../recovery/session-survey.ts';
 import { isSameFile } from '../store/disk-folder.ts';
 import {
@@ -60,11 +61,11 @@ export function recordOf(
   };
 }
 
-/** Runs a ProcessWatch on this thread's event loop, until the thread exits. */
-export function watchProcesses(
+/** Returns the task with which the housekeeper runs a ProcessWatch. */
+export function processWatchTask(
   client: Pick<LogAccess, 'memory' | 'times'>,
   location: SharedStoreLocation,
-): void {
+): BackendTask {
   const watch = new ProcessWatch(client, location);
   const round = (): void => {
     try {
@@ -75,8 +76,7 @@ export function watchProcesses(
       if (!isSystemError && !(error instanceof TangoError)) throw error;
     }
   };
-  round();
-  setInterval(round, WATCH_MS).unref();
+  return { everyMs: WATCH_MS, round, close: () => watch.close() };
 }
 
 export class ProcessWatch {

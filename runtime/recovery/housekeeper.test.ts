@@ -18,7 +18,8 @@ housekeeper('a change of membership runs the monitor without adding a timer', ()
   const client = {
     context,
     times: { holeFillMs: 100 },
-    memory: { sizes: { isShared: true } },
+    memory: { sizes: { isShared: true }, threads: { hasStandIn: () => false } },
+    flight: { thread: 0 },
     start: () => {},
     onMembership: () => {},
     run: (_round: unknown, completion: Completion<void>) => completion.done(),

@@ -48,38 +48,48 @@ interface PeriodicTask {
   hasTimer?: boolean;
 }
 
+/** A periodic task that a backend adds. round() may make system calls, and runs outside a flight. */
+export interface BackendTask {
+  readonly everyMs: number;
+  round(): void;
+  close(): void;
+}
+
 /** Creates the housekeeper and its log client. */
-export function housekeeperOn(on: ActorThread): Housekeeper {
+export function housekeeperOn(on: ActorThread, task?: BackendTask): Housekeeper {
   const client = clientOn({ ...on, repair });
   const onStalled = (stalled: number, incarnation: number): void => {
     const message: StalledMessage = { stalled, incarnation };
     parentPort?.postMessage(message);
   };
-  return new Housekeeper(client, new Monitor({ client, thread: on.thread, onStalled }));
+  return new Housekeeper(client, new Monitor({ client, thread: on.thread, onStalled }), task);
 }
 
 export class Housekeeper implements Actor {
   readonly role = 'housekeeper';
   readonly #client: LogClient;
   readonly #tasks: readonly PeriodicTask[];
-  #isScanWarm = false;
+  #isScanWarm: boolean;
 
-  constructor(client: LogClient, monitor: Monitor) {
+  constructor(client: LogClient, monitor: Monitor, backendTask?: BackendTask) {
     this.#client = client;
     const filler = new HoleFiller(client);
     const warmer = new ChunkWarmer(client);
+    // Warming up saves the application's threads time, unless it runs in one of them.
+    const isStandIn = client.memory.threads.hasStandIn(client.flight.thread);
+    this.#isScanWarm = isStandIn;
+    const { isShared, hasWindow } = client.memory.sizes;
     this.#tasks = [
       { everyMs: MONITOR_MS, round: () => monitor.round() },
       { everyMs: RESTORE_MS, round: () => restore(client) },
       { everyMs: client.times.holeFillMs, round: () => filler.round() },
-      // With a shared store, the maintainer writes the checkpoints, and the units hold too few entries to
-      // need warming.
-      ...(client.memory.sizes.isShared
-        ? []
-        : [
-            { everyMs: CHECKPOINT_MS, round: () => this.#checkpoint() },
-            { everyMs: WARM_MS, round: () => warmer.round() },
-          ]),
+      // With a shared store, the maintainer writes the checkpoints. The units of a log on disk reuse the same
+      // few chunks, and need no warming.
+      ...(isShared ? [] : [{ everyMs: CHECKPOINT_MS, round: () => this.#checkpoint() }]),
+      ...(hasWindow || isStandIn ? [] : [{ everyMs: WARM_MS, round: () => warmer.round() }]),
+      ...(backendTask
+        ? [{ everyMs: backendTask.everyMs, round: () => this.#call(backendTask) }]
+        : []),
     ];
   }
 
@@ -115,6 +125,10 @@ export class Housekeeper implements Actor {
     if (this.#isScanWarm || this.#client.memory.sequencer.checkpointPosition() === 0) return;
     this.#isScanWarm = true;
     warmUpScan(this.#client);
+  }
+
+  *#call(task: BackendTask): Procedure<void> {
+    this.#client.outsideFlight(() => task.round());
   }
 
   #schedule(task: PeriodicTask): void {
@@ -238,8 +252,6 @@ export class ChunkWarmer {
 
   *round(): Procedure<void> {
     const { map, memory } = this.#client;
-    // A log on disk holds only its newest entries in memory, and reuses the same few chunks.
-    if (memory.sizes.hasWindow) return;
     for (const unit of map.units()) {
       const { chunks } = memory.unit(unit);
       let used = this.#used.get(unit) ?? 0;

@@ -94,7 +94,8 @@ monitor(
     assert.is(threads.claim(0, 1), 0);
     const { port1, port2 } = new MessageChannel();
     const watch = newAddress();
-    const workerData = { buffers, thread: 0, control: port2, times: DEFAULT_TIMES, watch };
+    const own = { thread: 0, incarnation: memory.threads.incarnation(0), control: port2 };
+    const workerData = { ...own, buffers, times: DEFAULT_TIMES, watch, tables: [] };
     const worker = new Worker(LOG_WORKER, { workerData, transferList: [port2] });
     const exited = new Promise<void>((resolve) => worker.once('exit', () => resolve()));
     try {

@@ -51,7 +51,8 @@ export class Monitor {
     const { threads, sizes } = client.memory;
     for (let thread = 0; thread < sizes.actorThreads; thread++) {
       // Skip the thread of the journal, the maintainer or the gateway: slow I/O would make it look stalled.
-      if (thread === ioThread(sizes)) continue;
+      // A stand-in stalls whenever the application blocks the owner.
+      if (thread === ioThread(sizes) || threads.hasStandIn(thread)) continue;
       if (thread !== own && threads.state(thread) === ThreadState.ALIVE)
         this.#checkHeartbeat(thread);
       else client.suspects.delete(thread);

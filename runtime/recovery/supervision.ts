@@ -57,15 +57,18 @@ export class Supervision {
   begin(system: ActorThreads, link: MailboxLink): void {
     this.#link = link;
     // If the runtime cannot terminate threads, a stalled thread is left to resume by itself.
-    if (!CAN_TERMINATE_THREADS) return;
-    this.#system = system;
+    if (CAN_TERMINATE_THREADS) this.#system = system;
+  }
+
+  /** Starts checking the monitor's heartbeat, unless that has been done. */
+  watchMonitor(): void {
     const { threads, sizes } = this.#memory;
     const monitor = sizes.actorThreads - 1;
     const stalls = actorStallDetector(threads);
-    this.#heartbeatTimer = setInterval(() => {
-      if (threads.state(monitor) !== ThreadState.ALIVE) return;
+    this.#heartbeatTimer ??= setInterval(() => {
+      if (threads.state(monitor) !== ThreadState.ALIVE || threads.hasStandIn(monitor)) return;
       if (stalls.poll(monitor, threads.incarnation(monitor)) === 'stalled')
-        void system.kill(monitor);
+        void this.#system?.kill(monitor);
     }, HEARTBEAT_POLL_MS).unref();
   }
 

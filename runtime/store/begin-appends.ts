@@ -8,22 +8,33 @@ import { HeaderMarks, Mark, writeMark } from './header-marks.ts';
 import { SegmentWriter } from './segment-writer.ts';
 import type { StoreFile } from './store-file.ts';
 import { type StoreContents, syncRecovered } from './store-scanner.ts';
-import { type StoreShape, upgradeFormat } from './store-shape.ts';
+import { upgradeFormat } from './store-shape.ts';
+
+/** The end of a store's file, and the grant window that its last batch records. */
+export interface OpenedStore {
+  readonly writer: SegmentWriter;
+  readonly window: number;
+}
 
 /**
  * Syncs the recovered state, upgrades the format, and enables grants. Call it AFTER fillFrom(). If it
  * throws, it can be repeated with the file's contents at that time.
+ * @param now If given, the duration of a sync is recorded, which shows whether the disk is slow.
  */
 export function beginAppends(
   { file, shape }: StoreFile,
   contents: StoreContents,
   memory: LogMemory,
-): void {
+  now?: () => number,
+): OpenedStore {
   const first = firstWindow(memory);
   syncRecovered(file, shape, contents.end);
   // The junk is already in memory. An earlier attempt may have written it to the file too.
   const junk = memory.sequencer.durableMark() - contents.end.mark;
-  writeOpened(file, shape, { ...contents, window: junk }, first);
+  const writer = new SegmentWriter(file, shape, contents.end);
+  const startedMs = now?.() ?? 0;
+  writeOpened(writer, { ...contents, window: junk }, first);
+  if (now !== undefined) memory.journalStats[JournalStat.LAST_MS] = now() - startedMs;
   // Upgrade AFTER the opening batch, so that a store whose disk is too full for that batch keeps its format.
   // Every version can read the batch. Upgrade BEFORE any append.
   upgradeFormat(file);
@@ -33,6 +44,7 @@ export function beginAppends(
   memory.storeProgress?.raiseDurableBatch(contents.end.number + 1);
   memory.journalStats[JournalStat.FILE_BYTES] = file.size();
   memory.sequencer.raiseGrantLimit(memory.sequencer.tail() + first);
+  return { writer, window: first };
 }
 
 /** Overwrites one byte with itself. On a disk that rejects overwrites, this is the cheapest way to fail. */
@@ -47,8 +59,7 @@ export function checkOverwrites(file: OpenFile): void {
  * `first` positions. It must be durable BEFORE any new position is granted (protocol.md#durable).
  */
 function writeOpened(
-  file: OpenFile,
-  shape: StoreShape,
+  writer: SegmentWriter,
   { end, threads, window, mayHaveTrims }: StoreContents,
   first: number,
 ): void {
@@ -56,7 +67,7 @@ function writeOpened(
   batch.begin(BATCH_HEADER_BYTES + RUN_BYTES);
   for (let i = 0; i < window; i++) batch.addAbsent(Absent.JUNK);
   const head = { trimMark: end.trimMark, threads, window: first, hasNoTrims: !mayHaveTrims };
-  new SegmentWriter(file, shape, end).write(batch, head);
+  writer.write(batch, head);
 }
 
 const INITIAL_WINDOW_MAX = 1024;

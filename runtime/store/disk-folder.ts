@@ -9,7 +9,7 @@ import { assert } from '../../shared-memory/assert.ts';
 import { closedError } from '../log/open-state.ts';
 import { retryWhileBusy } from './busy-files.ts';
 import { copyOwnership, type Ownership, PRIVATE_MODE } from './file-ownership.ts';
-import type { Folder, OpenFile, ReadableFile } from './file-system.ts';
+import type { Folder, OpenFile, ReadableFile, StoreFolder } from './file-system.ts';
 import { STORE_NAME } from './store-file.ts';
 
 /** The device and inode numbers, which identify a file among those that currently exist. */
@@ -210,6 +210,15 @@ class DiskFile implements OpenFile {
 /** Wraps a descriptor of a file in `directory`. The caller closes the descriptor, not the result. */
 export function diskFileOn(descriptor: number, directory: string): OpenFile {
   return new DiskFile(descriptor, fs, directory);
+}
+
+/**
+ * Opens the store through the owner's descriptor, which still works after the process has dropped its
+ * privileges. The owner has synced the directory, and closes the descriptor.
+ */
+export function borrowedFolder(descriptor: number, directory: string): StoreFolder {
+  const file = Object.assign(diskFileOn(descriptor, directory), { close: () => {} });
+  return { open: () => file, sync: () => {} };
 }
 
 /** Reads a file that another thread opened. `descriptor` returns -1 once that thread is about to close it. */

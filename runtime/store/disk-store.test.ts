@@ -111,10 +111,18 @@ function startJournal(memory: LogMemory): HostedActors {
   const thread = memory.threads.claim(0, 1);
   const flight = new Flight(memory.threads, thread);
   const file = fs.statSync(join(directory, STORE_NAME), { bigint: true });
+  // fill() has closed the owner's descriptor.
+  const { id, segmentBytes } = memory.sharedFile;
+  const descriptor = fs.openSync(join(directory, STORE_NAME), 'r+');
+  memory.sharedFile.open(descriptor, id, segmentBytes);
   const journal = journalOn({ thread, times: DEFAULT_TIMES, memory, flight }, { directory, file });
   const now = (): number => performance.now();
   journal.specs[0].actor.start?.({ self: 0, now, random: () => 0, send() {}, after() {} });
-  return journal;
+  const finish = (): void => {
+    journal.finish?.();
+    fs.closeSync(descriptor);
+  };
+  return { ...journal, finish };
 }
 
 inLongRun(diskStore)('explicit sizes are merged with the sizes recorded in the store', async () => {

@@ -14,6 +14,7 @@
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
+import { journalThread } from '../../actors/placement.ts';
 import { DISK_FULL } from '../../actors/sequencer.ts';
 import { checkSignal, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -25,7 +26,7 @@ import { untilRejected, untilTrimsDurable } from '../log/durable-results.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { checkOpenOptions } from '../options/open-options.ts';
-import { beginAppends } from './begin-appends.ts';
+import { beginAppends, type OpenedStore } from './begin-appends.ts';
 import { type FileIdentity, isLink } from './disk-folder.ts';
 import { readFromStore } from './file-reader.ts';
 import { checkNotMoved } from './moved-store.ts';
@@ -73,6 +74,7 @@ export class DiskStore {
   #isTemporary = false;
   /** The log whose threads read #store. */
   #memory: LogMemory | undefined;
+  #opened: OpenedStore | undefined;
   /** The identity of the store's file, known after fill(). */
   file: FileIdentity | undefined;
 
@@ -184,12 +186,19 @@ export class DiskStore {
     assert(store !== undefined && contents !== undefined, 'fill() must be called before commit()');
     try {
       if (!this.#isTemporary) removeTemporaryStore(folder);
-      beginAppends(store, contents, memory);
+      this.#opened = beginAppends(store, contents, memory, () => performance.now());
       if (this.#isTemporary) installStore(folder);
       this.#isTemporary = false;
     } catch (error) {
       throw directoryError(path, error);
     }
+  }
+
+  /** Returns the end of the file as commit() has left it. Later calls return undefined. */
+  takeOpened(): OpenedStore | undefined {
+    const opened = this.#opened;
+    this.#opened = undefined;
+    return opened;
   }
 
   /**
@@ -208,8 +217,9 @@ export class DiskStore {
       return;
     }
     writeLock.transfer(client.incarnation, WriteLockState.JOURNAL);
-    // The journal must open the file before open() resolves, since the process may then drop privileges. A
-    // reply to any request shows that it has done so.
+    // The journal must publish the file's free space before open() resolves. A stand-in does so when it is
+    // created, and a thread before it replies to any request.
+    if (client.memory.threads.hasStandIn(journalThread(client.memory.sizes))) return;
     let hasAnswered = false;
     const answered = (): void => {
       hasAnswered = true;

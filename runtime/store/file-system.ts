@@ -39,6 +39,9 @@ export interface Folder {
   sync(): void;
 }
 
+/** What openStore() needs. */
+export type StoreFolder = Pick<Folder, 'open' | 'sync'>;
+
 /** Returns true if a call failed only for lack of space: a full disk, a quota, or the file size limit. */
 export function isFull({ code = '', errno }: NodeJS.ErrnoException): boolean {
   // Node 20 has no code for EDQUOT, and reports only its number.

@@ -1,6 +1,6 @@
 /** Creates and opens the single file of a store. A new file is built under NEW_NAME and then renamed. */
 import type { Ownership } from './file-ownership.ts';
-import type { Folder, OpenFile } from './file-system.ts';
+import type { Folder, OpenFile, StoreFolder } from './file-system.ts';
 import { writeFully } from './file-system.ts';
 import { SEGMENTS_MIN, writeZeros } from './segments.ts';
 import { encodeShape, readHeader, SHAPE_BYTES, type StoreShape } from './store-shape.ts';
@@ -14,7 +14,7 @@ export interface StoreFile {
 }
 
 /** Opens the store, or returns undefined if the folder has none. Throws ERR_CORRUPT or ERR_UNSUPPORTED. */
-export function openStore(folder: Folder): StoreFile | undefined {
+export function openStore(folder: StoreFolder): StoreFile | undefined {
   const file = folder.open(STORE_NAME);
   if (file === undefined) return undefined;
   return cleanUpOnError(file, undefined, () => {

@@ -114,7 +114,7 @@ export async function openInThread<T extends Tango>(
       repair,
       ...backendClient.linkOptions,
     }),
-    watched: new MonitorConnection(monitor, thread, incarnation),
+    watched: new MonitorConnection(monitor, thread, incarnation).connect(),
     closeShared: async () => {
       memory.threads.markClosed();
       await registrar.close();

@@ -10,6 +10,7 @@ import { findRoot, readSourceTree, withoutComments } from './source-tree.ts';
 const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   // The host provides the clock and the timers to its actors.
   'actors/actor-host.ts',
+  'actors/stand-in.ts',
   // Starting and stopping threads is a handshake with a deadline.
   'actors/actor-system.ts',
   // Sends the reply to stop() before closing the port, and reports event-loop utilization.

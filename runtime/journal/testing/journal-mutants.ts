@@ -78,7 +78,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   {
     what: 'positions are granted before the grant window is durable',
     file: BEGIN,
-    edits: [['writeOpened(file, shape, { ...contents, window: junk }, first);', '']],
+    edits: [['writeOpened(writer, { ...contents, window: junk }, first);', '']],
     seenBy: [SIMULATION, /no position is given twice/],
   },
   {

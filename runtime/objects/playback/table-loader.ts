@@ -24,8 +24,8 @@ export function* loadTable(
   loader: EntryLoader,
   section: Section,
 ): Procedure<Uint8Array> {
-  const { parts, bytes } = section;
-  const buffer = (yield* requestMemory(client, section)) ?? allocateOwn(bytes);
+  const { parts } = section;
+  const buffer = (yield* requestMemory(client, section)) ?? allocateOwn(client, section);
   const table = new SharedTable(buffer, parts.length);
   const timeSlice = new TimeSlice(client.context);
   for (let index = table.nextPart(); index !== undefined; index = table.nextPart()) {
@@ -39,14 +39,16 @@ export function* loadTable(
   return table.bytes;
 }
 
-/** Returns the table's memory from a registry, or undefined if no registry answers. */
+/** Returns the table's memory from a registry, or undefined if there is none or none answers. */
 function* requestMemory(
   client: LogClient,
   { object, parts, bytes }: Section,
 ): Procedure<SharedArrayBuffer | undefined> {
   const { context, memory } = client;
-  if (memory.tableChannel === undefined) return undefined;
-  client.startActors();
+  if (memory.tableChannel === undefined || client.ownTables() !== undefined) return undefined;
+  // A request is lost if the registry's thread is still starting.
+  const startedMs = context.now() + REPEAT_MS;
+  while (memory.threads.hasStandIn(0) && context.now() < startedMs) yield* pause(1);
   const request = new TableRequest(memory.tableChannel, { object, position: parts[0], bytes });
   try {
     for (let sent = 0; sent < REQUESTS_MAX && request.poll() === undefined; sent++) {
@@ -60,9 +62,10 @@ function* requestMemory(
   }
 }
 
-function allocateOwn(bytes: number): SharedArrayBuffer {
+function allocateOwn(client: LogClient, { object, parts, bytes }: Section): SharedArrayBuffer {
   try {
-    return allocateTable(bytes);
+    const id = { object, position: parts[0], bytes };
+    return client.ownTables()?.bufferOf(id) ?? allocateTable(bytes);
   } catch (error) {
     throw memoryError(error, `a table needs ${bytes} bytes`);
   }

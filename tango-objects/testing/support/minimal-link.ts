@@ -16,6 +16,7 @@ export class MinimalLink implements ViewsLink {
   readonly thread: ThreadIndex;
   readonly durableResults = undefined;
   readonly durableResultsFor = nothing;
+  readonly prepareForLater = nothing;
   readonly blockUntilDurable = nothing;
   readonly startIdleTimer = nothing;
   readonly work = nothing;
