@@ -136,7 +136,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     what: 'a slow journal is terminated when the log is closed',
     file: 'actors/actor-system',
     edits: [
-      ['await journal?.control.stop()', 'void journal?.control.stop()'],
+      ['await journal.control.stop()', 'void journal?.control.stop()'],
       ['mayTerminate && worker.terminate()', 'worker.terminate()'],
     ],
     seenBy: [CLOSING, /FAIL/, { CASE: 'takes seconds' }],
