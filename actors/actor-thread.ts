@@ -132,7 +132,8 @@ export function runActorThread(
     shouldContinue: () => !stopped,
     msUntilTimer: () => host.msUntilTimer(),
     yieldsAfterWork: () => servesIo,
-    servesIo,
+    received: () => host.received,
+    waitsForIo: () => servesIo,
     onSleepChange: (isAsleep) => {
       if (isAsleep) counters.add(Counter.SLEEPS);
     },

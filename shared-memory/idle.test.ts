@@ -28,6 +28,8 @@ class TestDuty implements PollTask {
   asleep = false;
   stopped = false;
   yieldsAfterWork = (): boolean => false;
+  received = (): number => 0;
+  waitsForIo = (): boolean => false;
   /** The body of a poll. Returns true if it did any work. */
   work = (): boolean => false;
   timerMs = Number.POSITIVE_INFINITY;
@@ -291,6 +293,23 @@ idle('yields to the event loop during continuous work', async () => {
   assert.ok(duty.polls > 0);
   assert.is(duty.sleeps, 0);
   await stop(bench);
+});
+
+idle('neither spins nor dozes after timers, or while it waits for I/O', async () => {
+  for (const isIo of [false, true]) {
+    const bench = fresh();
+    const { loop, duty, threads } = bench;
+    const busyPolls = 100;
+    duty.work = () => duty.polls <= busyPolls;
+    duty.waitsForIo = () => isIo;
+    if (isIo) duty.received = () => Math.min(duty.polls, busyPolls);
+    threads.sleep = () => assert.unreachable('the event loop is blocked');
+    loop.run(duty);
+    await atSleep(duty, 1);
+    // One more poll is made if run() has yielded to the event loop just before.
+    assert.ok(duty.polls <= busyPolls + 3, `${duty.polls} polls`);
+    await stop(bench);
+  }
 });
 
 idle('frees its core while it waits, for machines with more busy threads than cores', async () => {

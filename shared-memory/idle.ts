@@ -3,11 +3,13 @@
  * table that other threads notify after sending it work. Every wait has a timeout, because a sender can die
  * after sending the work but before notifying the doorbell.
  *
- *   work ──▶ spin ──▶ doze ──▶ sleep
+ * A thread without work sleeps at once, which in run() leaves the event loop free. The exception is a thread
+ * in a rapid exchange of messages, whose next message is about to come:
  *
- * The thread spins briefly, because a reply often arrives sooner than a wake-up would. It skips the spin if
- * spinning has not paid recently (SpinPolicy). A doze is a short blocking wait, from which waking is
- * cheap. A sleep is a long wait; in run() it leaves the event loop free.
+ *   message ──▶ spin ──▶ doze ──▶ sleep
+ *
+ * It spins briefly, unless spinning has not paid recently (SpinPolicy). A doze is a short blocking wait, from
+ * which waking is cheap.
  *
  *   run()       polls on the event loop, so timers, control messages and file I/O continue
  *   runSync()   blocks the thread, including the timers of its event loop
@@ -26,8 +28,10 @@ export interface PollTask {
    * Returns true if run() should yield to the event loop after work, because other code awaits the result.
    */
   yieldsAfterWork(): boolean;
-  /** True if the event loop serves latency-sensitive I/O, so run() must not block it even briefly. */
-  readonly servesIo?: boolean;
+  /** Returns the number of messages received so far. Timers do not count. */
+  received(): number;
+  /** Returns true if the thread serves or waits for I/O. It then neither spins nor dozes. */
+  waitsForIo(): boolean;
   /** Called with true before a sleep and with false after it. It is not called for a doze. */
   onSleepChange?(asleep: boolean): void;
 }
@@ -36,10 +40,14 @@ export interface PollTask {
 const SLEEP_MS_MAX = 500;
 /** The interval at which run() yields to the event loop while it spins or dozes. */
 const YIELD_MS = 0.5;
-/** A thread without work for this long goes to sleep. */
-const DOZE_MS = 2;
-/** A task that serves I/O sleeps after this many idle polls, which are enough to fire its due timers. */
-const IO_POLLS_MAX = 32;
+/**
+ * An exchange is rapid once this many polls in a row have each received messages within GAP_MS_MAX of the
+ * previous one. A single request takes fewer, so a thread with a light load never spins or dozes.
+ */
+const RAPID_POLLS_MIN = 16;
+const GAP_MS_MAX = 0.5;
+/** The resolution of the event loop's timers. */
+const TIMER_RESOLUTION_MS = 1;
 
 /** The `done` condition for the dozes of run(), which checks shouldContinue() instead. */
 const NEVER = (): boolean => false;
@@ -56,7 +64,9 @@ export class Idle {
   asleep = false;
   readonly #spinPolicy = new SpinPolicy(() => performance.now());
   #isDetached = false;
-  #lastWorkMs = 0;
+  #received = 0;
+  #lastMessageMs = 0;
+  #rapidPolls = 0;
 
   constructor(threads: ThreadTable, thread: ThreadIndex) {
     this.#threads = threads;
@@ -72,7 +82,6 @@ export class Idle {
   run(task: PollTask): void {
     if (this.running) return;
     this.running = true;
-    this.#lastWorkMs = performance.now();
     this.#threads.setActive(this.#thread, true);
     setImmediate(() => this.#spin(task));
   }
@@ -80,34 +89,51 @@ export class Idle {
   /** Blocks the thread and polls `task` until `done()` returns true. */
   runSync(task: PollTask, done: () => boolean): void {
     this.#threads.setActive(this.#thread, true);
-    const policy = this.#spinPolicy;
-    /** The time of the first block since the last work. */
-    let idleSinceMs: number | undefined;
     while (!done()) {
       if (!task.poll()) {
-        if (policy.shouldSpin()) continue;
-        const now = performance.now();
-        idleSinceMs ??= now;
-        const dozes = now - idleSinceMs < DOZE_MS;
-        if (!this.#block(task, done, now + (dozes ? DOZE_MS : SLEEP_MS_MAX), dozes)) continue;
+        if (this.#shouldSpin(task)) continue;
+        const dozeMs = this.#dozeMs(task, performance.now());
+        if (!this.#block(task, done, dozeMs > 0 ? GAP_MS_MAX : SLEEP_MS_MAX, dozeMs > 0)) continue;
       }
-      policy.endWait();
-      idleSinceMs = undefined;
+      this.#noteWork(task, performance.now());
     }
-    policy.endWait();
+    this.#spinPolicy.endWait();
     if (!this.running || this.asleep) this.#threads.setActive(this.#thread, false);
+  }
+
+  #noteWork(task: PollTask, nowMs: number): void {
+    this.#spinPolicy.endWait();
+    const received = task.received();
+    if (received === this.#received) return;
+    this.#received = received;
+    const isRapid = nowMs - this.#lastMessageMs < GAP_MS_MAX;
+    this.#rapidPolls = isRapid ? Math.min(this.#rapidPolls + 1, RAPID_POLLS_MIN) : 0;
+    this.#lastMessageMs = nowMs;
+  }
+
+  #shouldSpin(task: PollTask): boolean {
+    return (
+      this.#rapidPolls === RAPID_POLLS_MIN && !task.waitsForIo() && this.#spinPolicy.shouldSpin()
+    );
+  }
+
+  /** Returns how much longer the next message of a rapid exchange may take. Returns 0 outside an exchange. */
+  #dozeMs(task: PollTask, nowMs: number): number {
+    const leftMs = this.#lastMessageMs + GAP_MS_MAX - nowMs;
+    if (leftMs <= 0) this.#rapidPolls = 0;
+    return this.#rapidPolls === RAPID_POLLS_MIN && !task.waitsForIo() ? leftMs : 0;
   }
 
   /**
    * Polls once more, and returns true if there was work. Otherwise blocks until the doorbell is notified, a
-   * timer is due or the clock reaches `untilMs`. With `dozes`, the thread remains marked as active in the
+   * timer is due or `timeoutMs` has passed. With `dozes`, the thread remains marked as active in the
    * thread table.
    */
-  #block(task: PollTask, done: () => boolean, untilMs: number, dozes: boolean): boolean {
+  #block(task: PollTask, done: () => boolean, timeoutMs: number, dozes: boolean): boolean {
     const doorbellValue = this.#threads.prepareToSleep(this.#thread);
     // The thread is marked as sleeping BEFORE this last poll: a sender sees the mark, or we see its work.
     const worked = task.poll();
-    const waitMs = Math.min(task.msUntilTimer(), untilMs - performance.now());
+    const waitMs = Math.min(task.msUntilTimer(), timeoutMs);
     if (!worked && !done() && waitMs > 0) {
       if (!dozes) this.#setSleeping(task, true);
       this.#threads.sleep(this.#thread, doorbellValue, waitMs);
@@ -119,19 +145,22 @@ export class Idle {
   }
 
   #spin(task: PollTask): void {
-    const start = performance.now();
-    const policy = this.#spinPolicy;
-    for (let idlePolls = 0; task.shouldContinue(); ) {
+    const yieldAtMs = performance.now() + YIELD_MS;
+    while (task.shouldContinue()) {
       if (!task.poll()) {
-        if (task.servesIo ? ++idlePolls < IO_POLLS_MAX : policy.shouldSpin()) continue;
-        const now = performance.now();
-        if (now - start >= YIELD_MS) break;
-        if (now - this.#lastWorkMs >= DOZE_MS || task.servesIo) return this.#sleep(task);
-        if (!this.#block(task, NEVER, start + YIELD_MS, true)) continue;
+        if (this.#shouldSpin(task)) continue;
+        const nowMs = performance.now();
+        if (nowMs >= yieldAtMs) break;
+        // The event loop would have to spin for a timer that it cannot resolve, such as a short backoff.
+        const isTimerNear = task.msUntilTimer() < TIMER_RESOLUTION_MS / 2 && !task.waitsForIo();
+        const dozes = isTimerNear || this.#dozeMs(task, nowMs) > 0;
+        const hasWorked = dozes ? this.#block(task, NEVER, GAP_MS_MAX, true) : this.#sleep(task);
+        if (this.asleep) return;
+        if (!hasWorked) continue;
       }
-      policy.endWait();
-      this.#lastWorkMs = performance.now();
-      if (this.#lastWorkMs - start >= YIELD_MS || task.yieldsAfterWork()) break;
+      const nowMs = performance.now();
+      this.#noteWork(task, nowMs);
+      if (nowMs >= yieldAtMs || task.yieldsAfterWork()) break;
     }
     if (task.shouldContinue()) {
       setImmediate(() => this.#spin(task));
@@ -146,15 +175,22 @@ export class Idle {
     task.onSleepChange?.(asleep);
   }
 
-  #sleep(task: PollTask): void {
+  /** Like #block(), but returns at once, and resumes run() after the sleep. */
+  #sleep(task: PollTask): boolean {
     const doorbellValue = this.#threads.prepareToSleep(this.#thread);
-    // As in #block(), poll once more after the mark. The poll may set a timer, so read the timeout
-    // afterwards.
+    // The poll may set a timer, so read the timeout AFTER it.
     const worked = task.poll();
-    const timeoutMs = Math.min(task.msUntilTimer(), SLEEP_MS_MAX);
-    if (worked || timeoutMs <= 0) return this.#wake(task);
-    const woken = this.#threads.sleepAsync(this.#thread, doorbellValue, timeoutMs);
-    if (woken === undefined) return this.#wake(task);
+    let timeoutMs = Math.min(task.msUntilTimer(), SLEEP_MS_MAX);
+    // The event loop can wake up one step early, and the thread would then have to wait a second time.
+    if (timeoutMs > TIMER_RESOLUTION_MS) timeoutMs = Math.ceil(timeoutMs) + TIMER_RESOLUTION_MS;
+    const woken =
+      worked || timeoutMs <= 0
+        ? undefined
+        : this.#threads.sleepAsync(this.#thread, doorbellValue, timeoutMs);
+    if (woken === undefined) {
+      this.#threads.markAwake(this.#thread);
+      return worked;
+    }
     this.asleep = true;
     this.#setSleeping(task, true);
     woken.then(() => {
@@ -162,14 +198,10 @@ export class Idle {
       if (this.#isDetached) return;
       this.#setSleeping(task, false);
       this.#threads.beat(this.#thread);
-      this.#wake(task);
+      this.#threads.markAwake(this.#thread);
+      this.#spin(task);
     });
-  }
-
-  #wake(task: PollTask): void {
-    this.#threads.markAwake(this.#thread);
-    this.#lastWorkMs = performance.now();
-    this.#spin(task);
+    return false;
   }
 }
 

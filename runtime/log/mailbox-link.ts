@@ -46,8 +46,6 @@ const FOREVER_MS = 0x7fff_ffff;
 const DRAIN_POLL_MS = 1;
 /** The delay of the idle timer. See startIdleTimer(). */
 const IDLE_AFTER_MS = 100;
-/** A blocked thread checks whether the owner has exited once per this many loop iterations. */
-const ITERATIONS_PER_POLL = 32;
 
 export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'membership'> {
   readonly kind: LinkKind;
@@ -95,7 +93,6 @@ export class MailboxLink {
   #left = false;
   #idleTimer: Timer | undefined;
   #isProcessingScheduled = false;
-  #blockedIterations = 0;
   /** Whether this thread may acknowledge changes before they are durable. */
   acknowledgesEarly = false;
 
@@ -150,9 +147,10 @@ export class MailboxLink {
         return Math.min(this.#host.msUntilTimer(), standInMs ?? Infinity);
       },
       yieldsAfterWork: () => this.client.settled !== settled,
-      // Replies from etcd or other processes take milliseconds, so the event loop must not block to wait for
-      // them.
-      servesIo: !memory.capabilities.appendsLocally,
+      received: () => this.#host.received,
+      // Replies from the disk, etcd or other processes can take milliseconds, so the event loop must not
+      // block to wait for them.
+      waitsForIo: () => !memory.capabilities.appendsLocally || this.#disk?.hasWaiters === true,
       onSleepChange: (isAsleep) => {
         if (isAsleep) this.client.counters.add(Counter.SLEEPS);
       },
@@ -274,7 +272,7 @@ export class MailboxLink {
 
   /** Called in every iteration of the blocking loop. */
   #hasLeft(): boolean {
-    if (++this.#blockedIterations % ITERATIONS_PER_POLL === 0) this.pollOwner();
+    this.pollOwner();
     return this.#left;
   }
 
