@@ -1,5 +1,6 @@
 /**
- * Measures docs/reference/figures.md in one run, and updates the rows that README.md quotes.
+ * Measures docs/reference/figures.md in one run, and updates the rows that README.md quotes. With the
+ * title of a section as its argument, it measures only that section.
  *
  * Each experiment's results are saved in a temporary folder that is named after the commit. A later call
  * for the same commit runs only the experiments whose results are incomplete. `--quick` checks the page's
@@ -13,7 +14,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { readMachine } from '../common/text/machine.ts';
 import { benchCommand } from './experiments/bench-command.ts';
-import { plansOf, quoteFigures, writeFigures } from './figures/figures-page.ts';
+import { plansOf, quoteFigures, sectionsOf, writeFigures } from './figures/figures-page.ts';
 import type { ExperimentRun, Result } from './harness/experiment.ts';
 import { commitOfSource } from './harness/source-commit.ts';
 import { peersFolder } from './stores/peer-packages.ts';
@@ -24,22 +25,33 @@ export const PAGE = join(ROOT, 'docs', 'reference', 'figures.md');
 export const README = join(ROOT, 'README.md');
 
 if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
-  const { values } = parseArgs({ options: { quick: { type: 'boolean' } } });
-  process.exitCode = await measureFigures(values.quick ?? false);
+  const options = { quick: { type: 'boolean' } } as const;
+  const { values, positionals } = parseArgs({ options, allowPositionals: true });
+  process.exitCode = await measureFigures(
+    values.quick ?? false,
+    positionals.join(' ') || undefined,
+  );
 }
 
-/** Resolves to the exit code, which is 1 if a value is missing. */
-async function measureFigures(quick: boolean): Promise<number> {
+/** Resolves to the exit code, which is 1 if a value is missing, and 2 if the section has no tables. */
+async function measureFigures(quick: boolean, title: string | undefined): Promise<number> {
   const page = readFileSync(PAGE, 'utf8');
+  const sections = [...sectionsOf(page)].filter(([, text]) => plansOf(text, quick).size > 0);
+  const chosen = title === undefined ? page : new Map(sections).get(title);
+  if (chosen === undefined) {
+    const titles = sections.map(([one]) => `'${one}'`).join(', ');
+    console.error(`no section with tables has this title: title=${title}; choose from ${titles}`);
+    return 2;
+  }
   const commit = (await commitOfSource()).commit?.slice(0, 8) ?? 'unknown';
   const folder = join(tmpdir(), `figures-of-${commit}${quick ? '-quick' : ''}`);
   mkdirSync(folder, { recursive: true });
   const results: Record<string, readonly Result[]> = {};
-  for (const [name, parameters] of plansOf(page, quick)) {
+  for (const [name, parameters] of plansOf(chosen, quick)) {
     const hash = createHash('sha1').update(JSON.stringify(parameters)).digest('hex');
     const json = join(folder, `${name}-${hash.slice(0, 8)}.json`);
     results[name] = savedResults(json);
-    if (!writeFigures(page, results, '').missing.some(({ experiment }) => experiment === name))
+    if (!writeFigures(chosen, results, '').missing.some(({ experiment }) => experiment === name))
       continue;
     const run = () => benchCommand([name], { quick, json, parameters });
     let exitCode = await run();
@@ -49,7 +61,7 @@ async function measureFigures(quick: boolean): Promise<number> {
   }
   const { processor, cores, memoryGib, system, node } = readMachine();
   const machine = `${processor}, ${cores} cores, ${memoryGib} GiB, ${system}, Node ${node}`;
-  const { text, missing } = writeFigures(page, results, `${machine}, commit ${commit}`);
+  const { text, missing } = writeFigures(page, results, `${machine}, commit ${commit}`, title);
   writeFileSync(quick ? join(folder, 'figures.md') : PAGE, text);
   if (!quick) writeFileSync(README, quoteFigures(readFileSync(README, 'utf8'), text));
   for (const { experiment, label } of missing) console.error(`missing: ${experiment}: ${label}`);

@@ -25,6 +25,7 @@ import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
 import { experiment as size } from './objects/size.bench.ts';
 import { experiment as structures } from './objects/structures.bench.ts';
+import { experiment as overhead } from './overhead/overhead.bench.ts';
 import { experiment as service } from './service/service.bench.ts';
 import * as transaction from './transaction-experiments.ts';
 
@@ -51,6 +52,7 @@ export const experiments: readonly Experiment[] = [
   transaction.objectIncrement,
   transaction.objectThreads,
   transaction.firstCalls,
+  overhead,
   transaction.objectTransactions,
   object.objectPlayback,
   object.objectViews,

@@ -9,13 +9,17 @@
  *   -->
  *
  * A quick run ignores the values after the semicolon. An experiment runs once, even for several tables.
+ * A section that was measured without the rest of the page names its own run below its heading.
  */
 import { humanise } from '../../common/text/numbers.ts';
 import { isSelected, type ParameterValue, type Result } from '../harness/experiment.ts';
 
 /** A store wins if it is better by at least this factor. */
 const WIN_MIN = 1.1;
-const SUMMARY = /(<!-- summary -->\n)[\s\S]*?(<!-- end -->)/;
+const SUMMARY = /(<!-- summary -->\n)([\s\S]*?)(<!-- end -->)/;
+const ORIGIN = /\n\*\*Measured on:\*\* .*\n/;
+/** Matches the heading of a section, and the section's own origin if it has one. */
+const HEADING = new RegExp(`^(## .*\n)(?:${ORIGIN.source})?`);
 
 /** `ratio` is above 1 if tangolog is better. */
 type Comparison = { readonly ratio: number; readonly label: string };
@@ -36,6 +40,12 @@ function rowsOf(lines: string) {
   });
 }
 
+/** Returns the parts of the page by their titles. The part above the first section has the page's title. */
+export function sectionsOf(page: string): Map<string, string> {
+  const parts = page.split(/^(?=## )/m);
+  return new Map(parts.map((part) => [part.split('\n')[0].replace(/^#+ /, ''), part]));
+}
+
 /** Returns the parameters of each experiment. The parameter `only` lists the selectors of its rows. */
 export function plansOf(page: string, isQuick: boolean) {
   const plans = new Map<string, Record<string, ParameterValue> & { only: string[] }>();
@@ -49,15 +59,26 @@ export function plansOf(page: string, isQuick: boolean) {
   return plans;
 }
 
-/** Replaces all tables and the summary. `missing` lists the rows in which a value is shown as a dash. */
+/**
+ * Replaces the tables and their rows in the summary: all of them, or only the tables of the section
+ * `onlyTitle`. `missing` lists the rows in which a value is shown as a dash.
+ */
 export function writeFigures(
   page: string,
   results: Record<string, readonly Result[]>,
   origin: string,
+  onlyTitle?: string,
 ) {
   const missing: FigureRow[] = [];
   const summary = [['section', 'wins', 'ties', 'losses', 'largest win', 'largest loss']];
-  const sections = page.split(/^(?=## )/m).map((section) => {
+  const oldTop = SUMMARY.exec(page)?.[2] ?? '';
+  const originLine = `\n**Measured on:** ${origin}.\n`;
+  const sections = [...sectionsOf(page)].map(([title, section]) => {
+    if (onlyTitle !== undefined && title !== onlyTitle) {
+      const oldRow = oldTop.split('\n').find((row) => row.startsWith(`| ${title} |`));
+      if (oldRow) summary.push(oldRow.slice(2, -2).split(' | '));
+      return section;
+    }
     const comparisons: Comparison[] = [];
     const text = section.replace(TABLE, (_table, comment: string, list: string, lines: string) => {
       const peers = list.match(/[^, ][^,]*/g)?.map((peer) => peer.split('=')) ?? [];
@@ -69,13 +90,12 @@ export function writeFigures(
       const heads = ['measurement', 'tangolog', ...peers.map(([heading]) => heading)];
       return `${comment}\n${tableOf([heads, ...rows])}`;
     });
-    if (comparisons.length > 0)
-      summary.push([section.split('\n')[0].slice(3), ...tally(comparisons)]);
-    return text;
+    if (comparisons.length > 0) summary.push([title, ...tally(comparisons)]);
+    return text.replace(HEADING, (_all, heading) => heading + (onlyTitle ? originLine : ''));
   });
-  const top = `\n**Measured on:** ${origin}.\n\n${tableOf(summary)}\n`;
+  const top = `${onlyTitle ? (ORIGIN.exec(oldTop)?.[0] ?? '') : originLine}\n${tableOf(summary)}\n`;
   return {
-    text: sections.join('').replace(SUMMARY, (_all, start, end) => start + top + end),
+    text: sections.join('').replace(SUMMARY, (_all, start, _old, end) => start + top + end),
     missing,
   };
 }

@@ -44,4 +44,24 @@ figures('marks losses, shows evidence, and retains no value of another run', () 
   assert.fixture(writeFigures(text, { a }, 'here').text, text);
 });
 
+figures('rewrites one section and its row of the summary, and names the run there', () => {
+  const sectionOf = (name: string) =>
+    `## ${name}\n\n<!-- table P=p\n${name}\n| ${name} | get\n-->\n`;
+  const empty = `<!-- summary -->\n<!-- end -->\n${sectionOf('a')}${sectionOf('b')}`;
+  const rate = (value: number) => [
+    { name: 'get', unit: 'gets/s', value, parameters: {}, peers: { p: 2 } },
+  ];
+  const both = { a: rate(4), b: rate(6) };
+  const whole = writeFigures(empty, both, 'first').text;
+  const { text, missing } = writeFigures(whole, { b: rate(8) }, 'second', 'b');
+  const expected = whole
+    .replace('## b\n', '## b\n\n**Measured on:** second.\n')
+    .replace('6 /s', '8 /s')
+    .replaceAll('3 ×', '4 ×');
+  assert.fixture(text, expected);
+  assert.equal(missing, []);
+  assert.fixture(writeFigures(text, { b: rate(8) }, 'second', 'b').text, text);
+  assert.fixture(writeFigures(text, both, 'first').text, whole);
+});
+
 figures.run();

@@ -1,7 +1,7 @@
 /**
- * The stores that the experiments `size` and `large-maps` compare, each in a new process: this build, lmdb
- * if it is installed, and the built checkout at the path TANGOLOG_BASELINE, named after its folder. The
- * measuring processes import this file too, so it loads no store until it is asked to.
+ * The stores that the experiments `size`, `large-maps` and `overhead` compare, each in a new process: this
+ * build, a peer if it is installed, and the built checkout at the path TANGOLOG_BASELINE, named after its
+ * folder. The measuring processes import this file too, so it loads no store until it is asked to.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -12,12 +12,15 @@ import type { Tango, TangoHandle } from '../../../index.ts';
 import type { Report } from '../../harness/experiment.ts';
 import { lmdbStore } from '../../stores/lmdb.ts';
 import { isPeerInstalled, loadPeer } from '../../stores/peer-packages.ts';
+import { openSqlite } from '../../stores/sqlite.ts';
 import type { BlockingStore, Calls } from '../../stores/store.ts';
 import { openTangolog } from '../../stores/tangolog.ts';
 
 export interface StoreOptions {
-  /** The URL of a tangolog build's index.js. If undefined, the store is lmdb. */
+  /** The URL of a tangolog build's index.js. If undefined, the store is a peer. */
   readonly build?: string | undefined;
+  /** The path of a database that SQLite opens. If undefined, the peer is lmdb. */
+  readonly sqliteFile?: string;
   /** If undefined, the store is in memory. */
   readonly directory?: string | undefined;
   readonly historyBytes?: number | undefined;
@@ -28,7 +31,7 @@ export interface StoreOptions {
 
 export type Metrics = Readonly<Record<string, number>>;
 
-/** A contender's map. `tango` is the log, unless the contender is lmdb. */
+/** A contender's map. `tango` is the log, unless the contender is a peer. */
 export type OpenMap = BlockingStore & { readonly awaited: Calls; readonly tango?: Tango };
 
 export const TANGOLOG = {
@@ -59,8 +62,8 @@ export function findContenders(report: Report): Contender[] {
  * Returns a function that runs a task of `program` in a new process, and resolves to the last line of JSON
  * that the process printed. It kills the process after `timeoutMs` ms, unless `timeoutMs` is 0.
  */
-export function runnerOf<Task, Output = Metrics>(program: URL) {
-  return async (store: StoreOptions, task: Task, timeoutMs = 0): Promise<Output> => {
+export function runnerOf<Task, Output = Metrics, Store = StoreOptions>(program: URL) {
+  return async (store: Store, task: Task, timeoutMs = 0): Promise<Output> => {
     const args = [fileURLToPath(program), JSON.stringify([store, task])];
     const options = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
     const exited = promisify(execFile)(process.execPath, args, options);
@@ -74,13 +77,18 @@ export function runnerOf<Task, Output = Metrics>(program: URL) {
 
 /**
  * Loads the package and returns a function that opens the store, so that loading the package is not
- * measured. `flushes` selects whether lmdb flushes its writes to disk, and is ignored for tangolog.
+ * measured. `flushes` selects whether a peer flushes its writes to disk, and is ignored for tangolog.
  */
 export async function openerOf(
   store: StoreOptions,
   flushes: boolean,
 ): Promise<() => Promise<OpenMap>> {
-  const { build, isSorted, handle, ...options } = store;
+  const { build, isSorted, handle, sqliteFile: path, ...options } = store;
+  if (path !== undefined) {
+    loadPeer('better-sqlite3');
+    const at = { store: 'sqlite', path, isSynced: flushes, distribution: 'strings' } as const;
+    return async () => openSqlite(at, 'map') as OpenMap;
+  }
   if (build === undefined) {
     loadPeer('lmdb');
     return async () => lmdbStore({ path: options.directory }, flushes) as OpenMap;
