@@ -24,7 +24,7 @@ import { inRootContext, performance, unrefDelay } from '../../shared-memory/real
 import { timeSliced } from '../log/time-slices.ts';
 import { type DashboardStats, type StatsSource, Viewers } from './dashboard-stats.ts';
 import type { Html } from './html.ts';
-import { PAGE_POLICY, page, staticPage } from './page.ts';
+import { page, pagePolicy, staticPage } from './page.ts';
 import { type ObjectPanels, panels } from './panels.ts';
 
 /** The loopback address, which no other machine can reach. */
@@ -38,13 +38,13 @@ const REFRESH_MS_MAX = 1000;
 const ENTRIES_PATH = '/entries?';
 /** The `Host` headers that are accepted: localhost, its subdomains, and loopback addresses. */
 const LOCAL_HOST = /^(?:(?:[\w-]+\.)*localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
-const HEADERS = {
+const commonHeaders = () => ({
+  'Content-Security-Policy': pagePolicy(),
   'Cache-Control': 'no-store',
-  'Content-Security-Policy': PAGE_POLICY,
   'Cross-Origin-Resource-Policy': 'same-origin',
   'Referrer-Policy': 'no-referrer',
   'X-Content-Type-Options': 'nosniff',
-};
+});
 
 /** The options of {@link Tango.dashboard}. */
 export interface DashboardOptions {
@@ -200,7 +200,11 @@ function routeOf(url: string, secret: string | undefined): { path: string; shows
 
 function sendError(response: ServerResponse, status: number, reason: string): void {
   const allow = status === 405 ? { Allow: 'GET' } : {};
-  response.writeHead(status, { ...HEADERS, ...allow, 'Content-Type': 'text/plain; charset=utf-8' });
+  response.writeHead(status, {
+    ...commonHeaders(),
+    ...allow,
+    'Content-Type': 'text/plain; charset=utf-8',
+  });
   response.end(`${reason}\n`);
 }
 
@@ -213,7 +217,7 @@ async function sendPage(response: ServerResponse, render: () => Promise<string>)
     if (isMissing) return sendError(response, 404, error.message);
     return sendError(response, 500, `the log cannot be shown: ${(error as Error).message}`);
   }
-  response.writeHead(200, { ...HEADERS, 'Content-Type': 'text/html; charset=utf-8' });
+  response.writeHead(200, { ...commonHeaders(), 'Content-Type': 'text/html; charset=utf-8' });
   response.end(text);
 }
 
@@ -222,7 +226,7 @@ type Encoder = (stats: DashboardStats) => string;
 function stream(viewers: Viewers, response: ServerResponse, encode: Encoder): void {
   if (viewers.count >= VIEWERS_MAX)
     return sendError(response, 503, `too many viewers: max=${VIEWERS_MAX}`);
-  response.writeHead(200, { ...HEADERS, 'Content-Type': 'text/event-stream' });
+  response.writeHead(200, { ...commonHeaders(), 'Content-Type': 'text/event-stream' });
   const removeViewer = viewers.add({
     show(stats) {
       // A slow viewer skips this event instead of buffering it.

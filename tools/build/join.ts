@@ -1,42 +1,221 @@
 /**
- * Bundles the compiled library, because a thread loads a few large files much faster than many small modules.
- * The bundles overwrite the entry points in dist/, and their shared code goes into dist/joined/. The other
- * compiled modules stay as they are. `--sourcemap` also writes source maps.
+ * Bundles the compiled library into one script, which a thread loads with V8's code cache (load-bundle.ts).
+ * `--sourcemap` also writes a source map.
+ *
+ * The script and the entry files of its threads go into dist/joined/HASH/, which has the layout of dist/. The
+ * hash changes with the code, so a process whose package has been replaced cannot start a thread that runs
+ * another version. The entry points in dist/ are overwritten with modules that load the script. The other
+ * compiled modules stay as they are.
  */
 import './report-page.ts';
-import { writeFile } from 'node:fs/promises';
-import { build } from 'esbuild';
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, resolve } from 'node:path';
+import { type BuildOptions, build, type Plugin } from 'esbuild';
 
-/** The package's main module, and the entry files of the log's threads and of a pool's threads. */
-const ENTRIES = ['index', 'runtime/log-worker', 'tango-objects/pool/pool-worker'];
+const LOG_WORKER = 'runtime/log-worker.js';
+const POOL_WORKER = 'tango-objects/pool/pool-worker.js';
+/** The CommonJS files that the library refers to by their paths. */
+const COPIED = [
+  'actors/cwd-fallback.cjs',
+  'actors/traced-files.cjs',
+  'tango-objects/pool/pool-entry.cjs',
+];
+/** The modules of Node that the bundle loads at their first use, because many programs never need them. */
+const LAZY_BUILTIN = /^node:(?:crypto|http|http2|net|querystring|tls)$/;
+/** Matches import() of one of the library's modules, except in a doc comment. */
+const OWN_IMPORT = /\bimport\((?<!^ *\*.*)(['"]\.[^'"]+\.js['"])\)/gm;
+const ON_DEMAND = JSON.stringify(resolve('dist/tools/build/on-demand.js'));
+const TRAINING_MS_MAX = 60_000;
 
-await build({
-  entryPoints: ENTRIES.map((name) => `dist/${name}.js`),
+const COMMON = {
   bundle: true,
-  splitting: true,
-  chunkNames: 'joined/[hash]',
   platform: 'node',
   target: 'node20',
-  format: 'esm',
+  format: 'cjs',
   packages: 'external',
-  // The import of traced-files.cjs has to stay as it is, for file tracers.
-  external: ['*.cjs'],
-  outbase: 'dist',
-  outdir: 'dist',
-  allowOverwrite: true,
-  // Identifiers and line breaks are preserved.
-  minifySyntax: true,
-  sourcemap: process.argv.includes('--sourcemap'),
+  write: false,
   logLevel: 'warning',
-});
+} as const satisfies BuildOptions;
 
+const [library, loader] = await Promise.all([buildLibrary(), buildLoader()]);
+const hash = createHash('sha256');
+for (const { contents } of library.outputFiles) hash.update(contents);
+const joined = `joined/${hash.digest('hex').slice(0, 12)}`;
+
+rmSync('dist/joined', { recursive: true, force: true });
+for (const { path, text } of [...library.outputFiles, ...loader.outputFiles])
+  write(`${joined}/bundle/${basename(path)}`, asAscii(text));
+for (const path of COPIED) write(`${joined}/${path}`, readFileSync(`dist/${path}`, 'utf8'));
+write(`${joined}/package.json`, '{ "type": "commonjs" }\n');
+write(`${joined}/${LOG_WORKER}`, "require('../bundle/load.js').bundle.logWorker();\n");
+write(
+  `${joined}/${POOL_WORKER}`,
+  `const worker = require('../../bundle/load.js').bundle.poolWorker((url) => import(url));
+exports.loadTasks = worker.loadTasks;
+exports.runTask = worker.runTask;
+`,
+);
+write(LOG_WORKER, `import '../${joined}/${LOG_WORKER}';\n`);
+write(POOL_WORKER, `export * from '../../${joined}/${POOL_WORKER}';\n`);
+write('index.js', mainModule(exportsOf(readFileSync('dist/index.js', 'utf8'))));
 // Released scripts run the program under this path.
-await writeFile(
-  'dist/bench/tangolog.js',
+write(
+  'bench/tangolog.js',
   `#!/usr/bin/env node
 import { runIfMain } from '../cli/tangolog.js';
 export { tangolog } from '../cli/tangolog.js';
 await runIfMain(import.meta.url);
 `,
-  { mode: 0o755 },
+  0o755,
 );
+trainCache();
+
+/** The script's value is a function that evaluates the library. As a module, it exports that function. */
+function buildLibrary() {
+  const contents = `import * as index from './index.js';
+    // esbuild appends a number to a name that several modules declare.
+    for (const [name, value] of Object.entries(index))
+      if (value.name !== name) Object.defineProperty(value, 'name', { value: name });
+    export { index };
+    export { default as logWorker } from './${LOG_WORKER}';
+    export { default as poolWorker } from './${POOL_WORKER}';
+    export { setTimeout } from './shared-memory/real-time.js';
+    export { imported } from ${ON_DEMAND};`;
+  const head = `(this === globalThis ? {} : exports).evaluate = (function (require, filename) {
+"use strict";
+const module = {}, moduleUrl = require("node:url").pathToFileURL(filename).href;`;
+  return build({
+    ...COMMON,
+    stdin: { contents, resolveDir: 'dist' },
+    outfile: 'dist/joined/hash/bundle/library.js',
+    banner: { js: head },
+    footer: { js: 'return module.exports;\n});' },
+    define: { 'import.meta.url': 'moduleUrl' },
+    // The import of traced-files.cjs has to stay as it is, for file tracers.
+    external: ['*.cjs'],
+    plugins: [flatModules(), lazyBuiltins()],
+    // Identifiers and line breaks are preserved, so that stack traces are readable.
+    minifySyntax: true,
+    sourcemap: process.argv.includes('--sourcemap'),
+  });
+}
+
+function buildLoader() {
+  const entryPoints = ['dist/tools/build/load-bundle.js'];
+  return build({ ...COMMON, entryPoints, outfile: 'load.js', external: ['./library.js'] });
+}
+
+/**
+ * Turns import() of the library's modules into static imports. Otherwise esbuild would initialize almost all
+ * modules in closures, and V8 could not treat their classes and constants as constant.
+ */
+function flatModules(): Plugin {
+  const workers = [LOG_WORKER, POOL_WORKER].map((path) => resolve('dist', path));
+  return {
+    name: 'flat modules',
+    setup(bundler) {
+      bundler.onLoad({ filter: /\.js$/ }, ({ path }) => {
+        const imports: string[] = [];
+        let text = readFileSync(path, 'utf8');
+        text = text.replace(OWN_IMPORT, (_, specifier) => {
+          imports.push(`import * as module${imports.length} from ${specifier};`);
+          return `importBundled(module${imports.length - 1})`;
+        });
+        if (workers.includes(path)) text = asFunction(text);
+        if (imports.length > 0) imports.push(`import { importBundled } from ${ON_DEMAND};`);
+        return { contents: [text, ...imports].join('\n') };
+      });
+    },
+  };
+}
+
+/**
+ * Wraps the code of a thread's entry module in a function that returns the module's exports, so that only
+ * that thread runs it. The function's parameter replaces import(), which a cached script cannot use.
+ */
+function asFunction(text: string): string {
+  const imports = [...text.matchAll(/^import .*;$/gm)];
+  const last = imports[imports.length - 1];
+  const end = last.index + last[0].length;
+  const names = Array.from(
+    text.matchAll(/^export (?:async )?function (\w+)/gm),
+    ([, name]) => name,
+  );
+  const code = text
+    .slice(end)
+    .replace(/^export /gm, '')
+    .replace(/\bimport\(/g, 'importModule(');
+  return `${text.slice(0, end)} export default (importModule) => {${code}\nreturn { ${names} }; };`;
+}
+
+function lazyBuiltins(): Plugin {
+  const namespace = 'lazy';
+  return {
+    name: 'lazy built-ins',
+    setup(bundler) {
+      bundler.onResolve({ filter: LAZY_BUILTIN, namespace: 'file' }, ({ path }) => ({
+        path,
+        namespace,
+      }));
+      bundler.onLoad({ filter: /./, namespace }, ({ path }) => ({
+        contents: `import { lazyModule } from ${ON_DEMAND};
+          module.exports = lazyModule(() => require('${path}'));`,
+        resolveDir: 'dist',
+      }));
+    },
+  };
+}
+
+/** esbuild does not escape regular expressions and tagged templates. V8 stores ASCII in half the memory. */
+function asAscii(text: string): string {
+  return text.replace(
+    /[\x80-\uffff]/g,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+/** Returns the names that a module re-exports. */
+function exportsOf(text: string): string[] {
+  return [...text.matchAll(/^export \{(.*)\} from/gm)].flatMap(
+    ([, list]) => list.match(/\w+/g) ?? [],
+  );
+}
+
+/**
+ * Returns the text of index.js. An application's bundler does not include the script, so the exports then
+ * report the error. File tracers reach the script through start-thread.js and traced-files.cjs.
+ */
+function mainModule(names: readonly string[]): string {
+  return `import { createRequire } from 'node:module';
+
+export const { ${names.join(', ')} } = load('./${joined}/bundle/load.js');
+
+function load(path) {
+  try {
+    return createRequire(import.meta.url)(path).bundle.index;
+  } catch (cause) {
+    if (cause.code !== 'MODULE_NOT_FOUND' && import.meta.url !== undefined) throw cause;
+    function unavailable() {
+      return import('./actors/start-thread.js').then((it) => Promise.reject(it.bundledError(cause)));
+    }
+    return new Proxy({}, { get: () => unavailable });
+  }
+}
+`;
+}
+
+/** A failure is only reported, because the package must also build on a system that cannot open a store. */
+function trainCache(): void {
+  const args = ['dist/tools/build/train-cache.js', resolve(`dist/${joined}/bundle/load.js`)];
+  const env = { ...process.env, NODE_OPTIONS: '' };
+  const options = { env, stdio: 'inherit', timeout: TRAINING_MS_MAX } as const;
+  if (spawnSync(process.execPath, args, options).status !== 0)
+    console.warn('The code cache is incomplete. The package works, but may start more slowly.');
+}
+
+function write(path: string, text: string, mode = 0o644): void {
+  mkdirSync(dirname(`dist/${path}`), { recursive: true });
+  writeFileSync(`dist/${path}`, text, { mode });
+}

@@ -201,7 +201,8 @@ inLongRun(packed)('reports a helpful error when it is bundled', async () => {
 });
 
 packed('reports a helpful error when its worker files are missing', async () => {
-  rmSync(join(installed, 'dist', 'runtime', 'log-worker.js'));
+  for (const path of files.filter((one) => one.endsWith('/log-worker.js')))
+    rmSync(join(installed, path));
   const error = await run(process.execPath, ['run.mjs']).catch(String);
   assert.match(error, /ERR_UNSUPPORTED.*--external:tangolog/);
 });

@@ -53,7 +53,7 @@ const LINK = /\]\((?![a-z]+:)([^)#\s]*\.md|)(?:#([^)\s]+))?\)/g;
 const HEADING = /^#+ (.+)$/gm;
 /** The files that are in use although no source file imports them. */
 const ENTRY_POINT =
-  /^examples\/|(?:^index|\/tangolog|\/join|\/report\/page|\/run-tests|\.test|\.bench|-worker)\.ts$/;
+  /^examples\/|^tools\/build\/|(?:^index|\/tangolog|\/report\/page|\/run-tests|\.test|\.bench|-worker)\.ts$/;
 
 export function checkText(tree: SourceTree): string[] {
   return TEXT_RULES.flatMap((rule) => applyRule(tree, rule));
