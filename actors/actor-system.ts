@@ -269,6 +269,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     } catch {
       // The thread could not be created. Free the index and retry.
       this.#options.memory.threads.release(thread);
+      this.#onFailedLaunch(thread);
       return this.#respawn(thread);
     }
   }
@@ -278,6 +279,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     try {
       await this.#launch(thread);
     } catch (error) {
+      this.#onFailedLaunch(thread);
       this.#retryLater(thread, error);
     }
   }
@@ -287,11 +289,14 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     const failures = (this.#failedStarts[thread] ?? 0) + 1;
     this.#failedStarts[thread] = failures;
     this.#options.onFailedStart?.(cause);
-    // The other threads cannot take over without the monitor, so their starts have failed too.
-    if (thread === this.#indexes.at(-1)) this.#terminateStarting();
     void unrefDelay(pauseMsAfter(failures), this.#closing.signal).then(() => {
       if (!this.#isClosing) void this.#tryLaunch(thread);
     });
+  }
+
+  /** The other threads cannot take over without the monitor, so their starts fail together with its start. */
+  #onFailedLaunch(thread: ThreadIndex): void {
+    if (thread === this.#indexes.at(-1)) this.#terminateStarting();
   }
 
   /** Terminates the threads that have not taken over yet. */
@@ -309,8 +314,11 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
       () => {
         this.#failedStarts[thread] = 0;
       },
-      // Terminate a thread that runs but failed to become ready. Its exit is then handled as usual.
-      () => void worker.terminate(),
+      () => {
+        // Terminate a thread that runs but failed to become ready. Its exit is then handled as usual.
+        void worker.terminate();
+        this.#onFailedLaunch(thread);
+      },
     );
   }
 }

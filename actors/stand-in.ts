@@ -25,8 +25,8 @@ export interface StandInOptions {
   readonly createActors: (flight: Flight) => HostedActors;
   /** When to create the actors, unless a message arrives first. */
   readonly startsInMs: number;
-  /** Called before work outside a blocking call. Returning false postpones the work. */
-  readonly mayRunOnEventLoop?: () => boolean;
+  /** Called before a message or a timer outside a blocking call. Returning false postpones the work. */
+  readonly mayRunOnEventLoop?: (hasMessage: boolean) => boolean;
   /** Called after the actors have thrown, which in a thread would have caused its replacement. */
   readonly onFailure: () => void;
 }
@@ -40,7 +40,8 @@ export class StandIn {
   /** False once a thread has taken over, or after stop(). Read-only outside this class. */
   isActive = true;
   readonly #options: StandInOptions;
-  readonly #incarnation: number;
+  /** 0 until the actors have started. A thread may have taken over before this object was created. */
+  #incarnation = 0;
   #flight: Flight | undefined;
   #running: Running | undefined;
   /** The value of the doorbell before the last poll. */
@@ -48,9 +49,8 @@ export class StandIn {
   #dueMs: number;
 
   constructor(options: StandInOptions) {
-    const { memory, thread, startsInMs } = options;
+    const { startsInMs } = options;
     this.#options = options;
-    this.#incarnation = memory.threads.incarnation(thread);
     this.#dueMs = performance.now() + startsInMs;
     if (startsInMs === 0) this.#enterAndRun();
     inRootContext(() => this.#sleep());
@@ -58,16 +58,30 @@ export class StandIn {
 
   /**
    * Delivers the messages and timers that are due, and returns true if there were any. The event loop calls
-   * it too, so the owner only has to call it while it waits for the log.
+   * it too, so the owner only has to call it while it waits for the log. In a blocking call, it throws a
+   * RangeError if the stack is nearly full.
    */
   poll(isBlocked: boolean): boolean {
     const { memory, thread, mayRunOnEventLoop } = this.#options;
     if (!this.isActive) return false;
-    if (memory.threads.doorbell(thread) === this.#doorbellValue && this.msUntilTimer() > 0)
+    const hasMessage = memory.threads.doorbell(thread) !== this.#doorbellValue;
+    if (!hasMessage && this.msUntilTimer() > 0) return false;
+    try {
+      checkStack();
+    } catch (error) {
+      if (isBlocked) throw error;
+      // The caller does not wait for this work, so leave it to the event loop.
       return false;
-    if (isBlocked) checkStack();
-    else if (memory.threads.hasStandIn(thread) && mayRunOnEventLoop?.() === false) return false;
-    return this.#enterAndRun();
+    }
+    if (
+      isBlocked ||
+      !memory.threads.hasStandIn(thread) ||
+      mayRunOnEventLoop?.(hasMessage) !== false
+    )
+      return this.#enterAndRun();
+    // The work remains due, in case the thread cannot start.
+    this.#dueMs = 0;
+    return false;
   }
 
   msUntilTimer(): number {
@@ -104,7 +118,7 @@ export class StandIn {
     if (!memory.threads.tryEnterStandIn(thread)) {
       this.isActive = false;
       this.#release();
-      retireChunksOf(memory, ownFlight, this.#incarnation);
+      if (this.#incarnation !== 0) retireChunksOf(memory, ownFlight, this.#incarnation);
       return false;
     }
     try {
@@ -136,6 +150,7 @@ export class StandIn {
 
   #start(): Running {
     const { memory, thread, createActors } = this.#options;
+    this.#incarnation = memory.threads.incarnation(thread);
     this.#flight ??= new Flight(memory.threads, thread);
     const actors = createActors(this.#flight);
     this.#running = { actors, host: startActors(memory, this.#flight, actors) };
@@ -170,7 +185,7 @@ export class StandIn {
 let stackProbe: readonly number[] | undefined;
 
 /**
- * Throws a RangeError if the stack is nearly full. In a blocking call, the actors run on top of the
+ * Throws a RangeError if the stack is nearly full. During a `Sync` call, the actors run on top of the
  * application's stack, and the journal would take an overflow for a failure of the disk.
  */
 function checkStack(): void {

@@ -9,6 +9,7 @@ import type { LogMemory } from '../actors/log-memory.ts';
 import { journalThread } from '../actors/placement.ts';
 import { StandIn } from '../actors/stand-in.ts';
 import type { Flight } from '../shared-memory/flight.ts';
+import { JournalStat } from '../shared-memory/journal-stats.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { Backend, BackendThreadData } from './backends/backend.ts';
 import { loadActors } from './load-actors.ts';
@@ -59,7 +60,7 @@ export class StandIns implements OwnerStandIns {
         ownFlight: this.#ownFlight,
         createActors: (flight) => create({ thread, times, memory, flight }),
         startsInMs: isJournal ? 0 : thread === housekeeper ? HOUSEKEEPER_DELAY_MS : Infinity,
-        mayRunOnEventLoop: () => !isJournal || this.#mayBlockForDisk(),
+        mayRunOnEventLoop: (hasMessage) => !isJournal || this.#mayRunJournal(hasMessage),
         onFailure: () => void this.#system.startThreads(),
       });
     });
@@ -99,8 +100,13 @@ export class StandIns implements OwnerStandIns {
   }
 
   /** On a slow disk, leaves the journal's work to its thread, unless that thread cannot be started. */
-  #mayBlockForDisk(): boolean {
+  #mayRunJournal(hasMessage: boolean): boolean {
+    const { sequencer, journalStats } = this.#memory;
     if (isDiskFast(this.#memory) || this.#system.hasFailedToStart(this.#journal)) return true;
+    // In a store that is only read, the journal's timers find nothing to write.
+    const isUnchanged =
+      journalStats[JournalStat.SYNCS] === 0 && sequencer.durableMark() >= sequencer.tail();
+    if (isUnchanged && !hasMessage) return true;
     void this.startJournal();
     return false;
   }

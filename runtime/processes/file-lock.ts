@@ -145,14 +145,19 @@ export class FileLock {
     const nowMs = this.#client.context.now();
     if (nowMs - this.#checkedMs < FROZEN_POLL_MS) return;
     const processes = this.#access.processes();
-    if (processes.some(isFrozen)) throw blockedError(processes);
+    // A process that has only read looks frozen while it blocks, so a running holder of the lock decides.
+    if (processes.some(isFrozen) && !processes.some(isWriting)) throw blockedError(processes);
     this.#checkedMs = nowMs;
   }
 }
 
+function isWriting(record: ProcessRecord): boolean {
+  return record.blocksWriters && !isFrozen(record);
+}
+
 /** The error for a writer that cannot get the lock. It names the processes that may be holding it. */
 export function blockedError(processes: readonly ProcessRecord[]): TangoError {
-  const writing = processes.filter((record) => record.blocksWriters && !isFrozen(record));
+  const writing = processes.filter(isWriting);
   const suspects = writing.length > 0 ? writing : processes.filter(isFrozen);
   if (suspects.length === 0)
     return new TangoError(

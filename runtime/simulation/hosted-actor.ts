@@ -77,25 +77,26 @@ export class HostedActor implements Actor, ActorContext {
   /** Runs an application call on this thread, deferring it until a stall ends. */
   within(call: () => void): void {
     if (this.#waiting.length > 0) this.#waiting.push({ call });
+    else if (this.thread.isStandIn) this.thread.step(call);
     else call();
   }
 
   start(context: ActorContext): void {
     this.#context = context;
-    this.#inFlight(() => this.inner.start?.(this));
+    this.thread.step(() => this.inner.start?.(this));
   }
 
   receive(message: Message): void {
     if (this.#waiting.length > 0) return void this.#waiting.push(stepOf(message));
     if (dependsOnSeal(message.type) && this.#shouldStall()) return this.#stall(stepOf(message));
-    this.#inFlight(() => this.inner.receive(message, this));
+    this.thread.step(() => this.inner.receive(message, this));
   }
 
   onTimer(timer: number): void {
     if (timer === TIMER_STALL_END) return this.#endStall();
     if (this.#waiting.length > 0) return void this.#waiting.push({ timer });
     if (timer >= TIMER_PACED && this.#shouldStall()) return this.#stall({ timer });
-    this.#inFlight(() => this.inner.onTimer?.(timer, this));
+    this.thread.step(() => this.inner.onTimer?.(timer, this));
   }
 
   get self(): ActorId {
@@ -130,15 +131,6 @@ export class HostedActor implements Actor, ActorContext {
     return this.#context;
   }
 
-  #inFlight(body: () => void): void {
-    this.thread.flight.enter();
-    try {
-      body();
-    } finally {
-      this.thread.flight.leave();
-    }
-  }
-
   #shouldStall(): boolean {
     const { tears } = this.#options;
     return tears?.random.chance(tears.rate) ?? false;
@@ -149,21 +141,27 @@ export class HostedActor implements Actor, ActorContext {
     const { tears, memory } = this.#options;
     assert(tears !== undefined && memory !== undefined, 'the tears and memory options must be set');
     this.#waiting.push(step);
-    this.thread.flight.enter();
+    this.thread.step(() => {
+      this.thread.steps.stalled++;
+      this.thread.flight.enter();
+    });
     memory.freeze();
     this.after(tears.random.logarithmic(SHORTEST_STALL_MS, tears.longestMs), TIMER_STALL_END);
   }
 
   #endStall(): void {
     const [stalled] = this.#waiting;
-    try {
-      this.#runStep(stalled);
-    } finally {
-      this.#options.memory?.thaw();
-      this.thread.flight.leave();
-    }
+    this.thread.step(() => {
+      try {
+        this.#runStep(stalled);
+      } finally {
+        this.#options.memory?.thaw();
+        this.thread.flight.leave();
+        this.thread.steps.stalled--;
+      }
+    });
     const waiting = this.#waiting.splice(0).slice(1);
-    for (const step of waiting) this.#inFlight(() => this.#runStep(step));
+    for (const step of waiting) this.thread.step(() => this.#runStep(step));
   }
 
   #runStep(step: Step): void {

@@ -20,6 +20,7 @@ import { type ActorId, MessageType } from '../../actors/message.ts';
 import { rebuildOf } from '../../actors/next-projection.ts';
 import { journalThread } from '../../actors/placement.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
+import type { Random } from '../../actors/simulation/random.ts';
 import type { Simulation } from '../../actors/simulation/simulation.ts';
 import { StorageUnit } from '../../actors/storage-unit.ts';
 import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
@@ -35,6 +36,7 @@ import type { Procedure } from '../log/procedure.ts';
 import { Housekeeper } from '../recovery/housekeeper.ts';
 import { Monitor } from '../recovery/monitor.ts';
 import { HostedActor, type MidStepStalls, type Slowness } from './hosted-actor.ts';
+import { HandOver } from './simulated-hand-over.ts';
 import { type MemoryListener, SimulatedMemory } from './simulated-memory.ts';
 import { Supervisor } from './simulated-supervisor.ts';
 import { ABSENT, HOUSEKEEPER, JOURNAL, SimulatedThread, simulationId } from './simulated-thread.ts';
@@ -60,6 +62,8 @@ export interface SimulatedLogOptions
   readonly slowness?: Slowness;
   /** Whether the last actor thread runs the housekeeper. */
   readonly housekeeper?: boolean;
+  /** If set, the log starts with stand-ins, and these random numbers decide how threads take over. */
+  readonly standIns?: Random | undefined;
   /** The hooks for an on-disk log. */
   readonly kept?: DiskParts;
   /** Called for each new client, including the housekeeper's client. */
@@ -94,6 +98,7 @@ export class SimulatedLog extends TestLog {
   readonly clients: LogClient[] = [];
   readonly replicas: number;
   readonly supervisor: Supervisor;
+  readonly handOver: HandOver | undefined;
   /** A thread that hosts no actors. A test may put it in flight. */
   readonly bystander: ThreadIndex;
   /** The latest thread at each index of the thread table. */
@@ -123,7 +128,12 @@ export class SimulatedLog extends TestLog {
     this.#options = options;
     options.kept?.fill(this.memory);
     this.supervisor = new Supervisor(this, this.#thread(actorThreads));
-    for (let thread = 0; thread < actorThreads; thread++) this.spawn(thread);
+    this.handOver = options.standIns && new HandOver(this, options.standIns);
+    for (let index = 0; index < actorThreads; index++) {
+      const thread = this.#thread(index);
+      this.handOver?.beginStandIn(thread);
+      this.startActors(thread);
+    }
     this.bystander = this.#thread(actorThreads + 1).index;
     for (let i = 0; i < clients; i++) this.addClient();
     world.onStep(() => this.supervisor.propagateKills());
@@ -145,11 +155,21 @@ export class SimulatedLog extends TestLog {
     return index;
   }
 
-  /** Starts an actor thread. Each actor assigned to it is created when its first message is sent. */
+  /** Starts an actor thread in place of a thread that has exited. */
   spawn(index: number): void {
     const { threads } = this.memory;
     if (threads.state(index) !== ThreadState.FREE) threads.release(index);
-    const thread = this.#thread(index);
+    this.startActors(this.#thread(index));
+  }
+
+  /** Adds the thread that has taken over from a stand-in, without its actors. */
+  addSuccessor(index: number, incarnation: number): SimulatedThread {
+    return this.#thread(index, incarnation);
+  }
+
+  /** Starts the housekeeper or the journal. Any other actor is created when its first message is sent. */
+  startActors(thread: SimulatedThread): void {
+    const { index } = thread;
     if (index === this.memory.sizes.actorThreads - 1 && this.#options.housekeeper) {
       this.#addHousekeeper(thread);
     }
@@ -352,9 +372,9 @@ export class SimulatedLog extends TestLog {
     this.world.add(id, hosted);
   }
 
-  #thread(index: number): SimulatedThread {
+  #thread(index: number, successor?: number): SimulatedThread {
     const isAlive = (id: ActorId): boolean => this.world.isAlive(id);
-    const thread = new SimulatedThread(this.memory.threads, index, isAlive);
+    const thread = new SimulatedThread(this.memory.threads, index, isAlive, successor);
     this.threads[index] = thread;
     return thread;
   }

@@ -32,6 +32,7 @@ interface SupervisedLog {
   onSuspected(thread: number): void;
   map(): ProjectionMap;
   hosted(id: ActorId): HostedActor | undefined;
+  readonly handOver: { onFailure(standIn: SimulatedThread): void } | undefined;
   /** Starts a replacement for a thread that has exited. */
   spawn(index: number): void;
 }
@@ -70,6 +71,7 @@ export class Supervisor {
     if (thread.dead) return;
     assert(thread !== this.#thread, 'the owner thread must not exit before the log closes');
     thread.dead = true;
+    if (thread.isStandIn) return this.#log.handOver?.onFailure(thread);
     const { world, memory } = this.#log;
     const isActorThread = thread.index < memory.sizes.actorThreads;
     const ended = isActorThread ? actorsAt(memory, this.#log.map(), thread.index) : thread.hosted;
@@ -87,6 +89,7 @@ export class Supervisor {
   /** Called by the monitor for a stalled thread. Kills the thread after a short delay. */
   onStalled(index: number, incarnation: number): void {
     const { world, threads } = this.#log;
+    assert(!threads[index].isStandIn, 'the monitor never suspects a stand-in');
     world.mark('stalled thread suspected');
     this.#log.onSuspected(index);
     world.schedule(world.random.exponential(5), () => {
@@ -101,16 +104,16 @@ export class Supervisor {
     replace(table, 'wake', (wake) => (index) => {
       wake(index);
       const thread = threads[Number(index)];
-      const moves = !thread.dead && thread.stalledUntil <= world.now();
+      const moves = !thread.dead && !thread.isStandIn && thread.stalledUntil <= world.now();
       if (moves) table.beat(thread.index);
     });
   }
 
-  #notice(thread: SimulatedThread, ended: readonly ActorId[]): void {
+  /** Retires the chunks of an incarnation that has ended, and notifies the clients. */
+  announceEnd(incarnation: number): void {
     const log = this.#log;
     const { memory, world } = log;
-    memory.threads.markExited(thread.index, thread.incarnation);
-    retireChunksOf(memory, this.#thread.flight, thread.incarnation);
+    retireChunksOf(memory, this.#thread.flight, incarnation);
     const notify = (id: ActorId, callback: () => void): void => {
       world.actAfter(id, 0, () => log.hosted(id)?.within(callback));
     };
@@ -119,6 +122,14 @@ export class Supervisor {
     }
     const inner = log.hosted(HOUSEKEEPER)?.inner;
     if (inner instanceof Housekeeper) notify(HOUSEKEEPER, () => inner.onMembership());
+  }
+
+  #notice(thread: SimulatedThread, ended: readonly ActorId[]): void {
+    const log = this.#log;
+    const { memory } = log;
+    memory.threads.markExited(thread.index, thread.incarnation);
+    assert(memory.threads.state(thread.index) !== ThreadState.ALIVE, 'an exit is recorded');
+    this.announceEnd(thread.incarnation);
     for (const id of ended) {
       log.exited.add(id);
       log.onExited(id);

@@ -40,13 +40,53 @@ export class SimulatedThread {
   /** Virtual time up to which the thread as a whole is stalled. */
   stalledUntil = 0;
 
-  /** @param isAlive Asks the simulator whether an actor is alive. */
-  constructor(threads: ThreadTable, index: ThreadIndex, isAlive: (id: ActorId) => boolean) {
-    this.index = threads.claim(index, index + 1);
+  /** Whether the owner runs the actors (simulated-hand-over.ts). `dead` then means that they have thrown. */
+  isStandIn = false;
+  /** The number of a stand-in's steps that are on the stack, and that are stalled (hosted-actor.ts). */
+  readonly steps = { running: 0, stalled: 0 };
+  readonly #threads: ThreadTable;
+
+  /**
+   * @param isAlive Asks the simulator whether an actor is alive.
+   * @param successor The incarnation of a thread that has taken over from a stand-in, and claims no index.
+   */
+  constructor(
+    threads: ThreadTable,
+    index: ThreadIndex,
+    isAlive: (id: ActorId) => boolean,
+    successor?: number,
+  ) {
+    this.#threads = threads;
+    this.index = successor === undefined ? threads.claim(index, index + 1) : index;
     assert(this.index !== NO_THREAD, 'a thread has an index of its own');
-    this.incarnation = threads.incarnation(index);
+    this.incarnation = successor ?? threads.incarnation(index);
     threads.setActive(index, true);
     this.flight = new MortalFlight(threads, index, () => this.dead || this.#isDying(isAlive));
+  }
+
+  get isInStep(): boolean {
+    return this.steps.running + this.steps.stalled > 0;
+  }
+
+  /** Runs a step in a flight. A stand-in runs it only if it can enter, as in StandIn.poll(). */
+  step(body: () => void): void {
+    if (this.isStandIn && !this.isInStep && !this.#threads.tryEnterStandIn(this.index)) return;
+    this.steps.running++;
+    this.flight.enter();
+    try {
+      body();
+    } finally {
+      this.flight.leave();
+      this.steps.running--;
+      this.leaveIfIdle();
+    }
+  }
+
+  /** Lets a thread take over from a stand-in that has no step in progress. */
+  leaveIfIdle(): void {
+    if (!this.isStandIn || this.isInStep || this.#threads.isStandInClosed(this.index)) return;
+    this.flight.reset();
+    this.#threads.leaveStandIn(this.index);
   }
 
   #isDying(isAlive: (id: ActorId) => boolean): boolean {

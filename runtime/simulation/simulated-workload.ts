@@ -54,8 +54,17 @@ interface Shape extends SimulatedLogOptions {
 
 /** Runs one seed and throws if anything is wrong. */
 export function simulateLog(seed: number, createSimulation: CreateSimulation): undefined {
-  const random = new Random(seed).fork('shape');
-  const shape = drawShape(random);
+  simulate(new Random(seed).fork('shape'), createSimulation);
+}
+
+/** Like simulateLog(), for a log that starts with stand-ins (simulated-hand-over.ts). */
+export function simulateHandOver(seed: number, createSimulation: CreateSimulation): undefined {
+  const random = new Random(seed);
+  simulate(random.fork('shape with stand-ins'), createSimulation, random.fork('hand-over'));
+}
+
+function simulate(random: Random, createSimulation: CreateSimulation, standIns?: Random): void {
+  const shape = { ...drawShape(random), standIns };
   const chaos = drawChaos(random.fork('chaos'));
   const killable = drawKillable(random, shape);
   const world = createSimulation({
@@ -155,6 +164,7 @@ class Seed {
     if (world.random.chance(0.3)) this.#holdBack();
     world.run({ untilMs: FAULTS_END_MS, until: () => this.#clients.allEnded() });
     this.#chaos.end();
+    this.#log.handOver?.stopFaults();
     this.#midStepStalls.rate = 0;
     const { duplicateRate, lagMs } = world.faults;
     world.stopFaults();

@@ -1,6 +1,8 @@
 /**
- * A test log that has no threads of its own. `open()` starts two threads, which costs more CPU time than
- * most tests need. Here the opening thread runs the actors from a timer. Everything else works as in
+ * A test log that has no threads of its own. After `open()`, reading the handle starts two threads,
+ * which costs more CPU time than most tests need.
+ *
+ * Here the opening thread runs the actors from a timer. Everything else works as in
  * `open()`, and other threads can attach.
  *
  * These actors cannot be killed or stalled, and they do not run while the test blocks: blocking requests

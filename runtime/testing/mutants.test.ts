@@ -2,10 +2,17 @@
 import { suite } from 'uvu';
 import { JOURNAL_MUTANTS } from '../journal/testing/journal-mutants.ts';
 import { PROCESS_MUTANTS } from '../processes/testing/process-mutants.ts';
+import { HAND_OVER_MUTANTS } from './hand-over-mutants.ts';
 import { LOG_MUTANTS } from './log-mutants.ts';
 import { RECOVERY_MUTANTS } from './recovery-mutants.ts';
 import { testMutants } from './simulation/mutant-copy.ts';
 
 const mutants = suite('log mutants');
-testMutants(mutants, [...LOG_MUTANTS, ...RECOVERY_MUTANTS, ...JOURNAL_MUTANTS, ...PROCESS_MUTANTS]);
+testMutants(mutants, [
+  ...LOG_MUTANTS,
+  ...RECOVERY_MUTANTS,
+  ...JOURNAL_MUTANTS,
+  ...PROCESS_MUTANTS,
+  ...HAND_OVER_MUTANTS,
+]);
 mutants.run();

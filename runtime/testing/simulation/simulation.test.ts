@@ -6,12 +6,14 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runSeeds } from '../../../actors/simulation/simulate-seeds.ts';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { HAND_OVER_EVENTS } from '../../simulation/simulated-hand-over.ts';
 import { RARE_EVENTS } from '../../simulation/simulated-observer.ts';
-import { simulateLog } from '../../simulation/simulated-workload.ts';
+import { simulateHandOver, simulateLog } from '../../simulation/simulated-workload.ts';
 
 const simulation = suite('simulation of the log');
 
 const SEEDS = Number(process.env.SEEDS ?? amount('SEEDS_LOG', { short: 40, long: 4000 }));
+const HAND_OVER_SEEDS = amount('SEEDS', { short: 20, long: 1500 });
 /** With this many seeds, every rare event must occur at least once. */
 const SEEDS_FOR_RARE_EVENTS = 4000;
 /** Faults that must occur. Otherwise a passing run would prove little. */
@@ -45,6 +47,11 @@ simulation(`satisfies its contract in ${SEEDS} seeds`, () => {
   assert.is(report.single || report.seeds === SEEDS, true);
   report.expectMarks([...(SEEDS < SEEDS_FOR_RARE_EVENTS ? [] : RARE_EVENTS), ...FAULTS]);
   console.log(`${report.seeds} seeds`);
+});
+
+simulation(`satisfies its contract during hand-overs in ${HAND_OVER_SEEDS} seeds`, () => {
+  const run = { name: 'hand-over', file: import.meta.url, run: simulateHandOver };
+  runSeeds({ ...run, count: HAND_OVER_SEEDS }).expectMarks(HAND_OVER_EVENTS);
 });
 
 simulation.run();

@@ -9,7 +9,6 @@ import { LatestProjection } from '../../../../actors/layout-store.ts';
 import { DISK_FAILED } from '../../../../actors/sequencer.ts';
 import { Random } from '../../../../actors/simulation/random.ts';
 import type { CreateSimulation } from '../../../../actors/simulation/simulate-seeds.ts';
-import type { Simulation } from '../../../../actors/simulation/simulation.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { Deadline } from '../../../log/deadline.ts';
 import { isSealed } from '../../../recovery/repair.ts';
@@ -31,7 +30,12 @@ const STEPS_MAX = 400_000;
 const CLIENTS = 3;
 
 export function simulateDiskLog(seed: number, createSimulation: CreateSimulation): undefined {
-  new Seed(new Random(seed).fork('kept'), createSimulation).run();
+  new Seed(new Random(seed).fork('kept'), createSimulation, false).run();
+}
+
+/** Like simulateDiskLog(), but each run starts with stand-ins (simulated-hand-over.ts). */
+export function simulateDiskHandOver(seed: number, createSimulation: CreateSimulation): undefined {
+  new Seed(new Random(seed).fork('hand-over'), createSimulation, true).run();
 }
 
 class Seed {
@@ -41,9 +45,11 @@ class Seed {
   readonly #shape;
   readonly #chains: number;
   readonly #replicas: number;
+  readonly #hasStandIns: boolean;
   #disk: SimulatedDisk;
 
-  constructor(random: Random, createSimulation: CreateSimulation) {
+  constructor(random: Random, createSimulation: CreateSimulation, hasStandIns: boolean) {
+    this.#hasStandIns = hasStandIns;
     this.#random = random;
     this.#createWorld = createSimulation;
     this.#shape = smallShape(random.pick([512, 1024, 4096]));
@@ -72,6 +78,7 @@ class Seed {
       ...{ spares: 1, actorThreads: 5 },
       ...{ slots: 256, chunks: 256, repairs: true, housekeeper: true },
       links: random.pick([['direct'], ['mailbox'], ['direct', 'mailbox']]),
+      standIns: this.#hasStandIns ? random.fork('hand-over') : undefined,
     });
     this.#history.begin(contentsOf(log));
     // Check what a reader on another thread would see just before an eviction.
@@ -105,8 +112,9 @@ class Seed {
     const isCalm = !fails && random.chance(0.3);
     const closes = random.chance(0.3);
     if (isCalm || closes) world.run({ untilMs: endMs });
-    if (isCalm) this.#endAll(world, clients, logDisk);
+    if (isCalm) this.#endAll(log, clients, logDisk);
     if (closes) {
+      log.handOver?.close();
       const isClosed = logDisk.finish();
       if (isClosed && !fails) rejectAppendsAndCheckFlushed(log);
       end(isClosed && isCalm);
@@ -132,7 +140,8 @@ class Seed {
   }
 
   /** Stops all faults and checks that every pending operation completes. */
-  #endAll(world: Simulation, clients: DiskLogClients, logDisk: LogDisk): void {
+  #endAll({ world, handOver }: SimulatedLog, clients: DiskLogClients, logDisk: LogDisk): void {
+    handOver?.stopFaults();
     logDisk.slowness = 0;
     logDisk.kills = 0;
     world.stopFaults();
@@ -158,5 +167,8 @@ function contentsOf(log: SimulatedLog): LogContents {
   for (let position = trimMark; position < tail; position++) {
     byPosition.set(position, log.at(position).at(-1) ?? 'lost');
   }
-  return { trimMark, tail, byPosition };
+  const { from, extents } = log.map().active;
+  const aboveLimit = Math.max(0, tail - log.memory.sequencer.grantLimit());
+  const padding = tail === from ? Math.min(aboveLimit, extents.length - 1) : 0;
+  return { trimMark, tail, padding, byPosition };
 }

@@ -9,6 +9,8 @@ export type Content = string;
 
 /** The in-memory contents of a log, from the trim mark to the tail. */
 export interface LogContents {
+  /** How many positions below the tail were never granted, because a reconfiguration ends with a full row. */
+  readonly padding?: number;
   readonly trimMark: Position;
   readonly tail: Position;
   readonly byPosition: ReadonlyMap<Position, Content>;
@@ -90,7 +92,8 @@ export class DurabilityChecker {
   begin(contents: LogContents): void {
     const { trimMark, tail, byPosition } = contents;
     const last = this.#last;
-    assert(tail >= last.tail, `no position is given twice: tail=${tail}, was ${last.tail}`);
+    const given = last.tail - (last.padding ?? 0);
+    assert(tail >= given, `no position is given twice: tail=${tail}, was ${given}`);
     assert(trimMark <= last.trimMark, `no client has trimmed so much: ${trimMark}`);
     if (this.#isWhole) {
       assert(tail === last.tail && trimMark === last.trimMark, 'a closed log reopens unchanged');

@@ -15,7 +15,7 @@ import type { LogClient } from '../../../log/log-client.ts';
 import type { DiskParts } from '../../../simulation/simulated-log.ts';
 import { replace } from '../../../simulation/simulated-memory.ts';
 import { JOURNAL } from '../../../simulation/simulated-thread.ts';
-import { beginAppends } from '../../../store/begin-appends.ts';
+import { beginAppends, type OpenedStore } from '../../../store/begin-appends.ts';
 import { fillFrom } from '../../../store/disk-store.ts';
 import { FileReader } from '../../../store/file-reader.ts';
 import type { ReadableFile } from '../../../store/file-system.ts';
@@ -46,6 +46,8 @@ export class LogDisk implements DiskParts {
   byteWeight: number;
   /** Stays open, like the owner's descriptor. */
   #file: ReadableFile | undefined;
+  /** The end of the file after opening. The journal's stand-in continues from it without reading the file. */
+  #opened: OpenedStore | undefined;
   readonly #disk: SimulatedDisk;
   readonly #world: Simulation;
   readonly #shape: StoreShape;
@@ -80,7 +82,7 @@ export class LogDisk implements DiskParts {
 
   fill(memory: LogMemory): void {
     const store = openStore(this.#disk) ?? createStore(this.#disk, this.#shape);
-    beginAppends(store, fillFrom(store, memory), memory);
+    this.#opened = beginAppends(store, fillFrom(store, memory), memory);
     this.#file = store.file;
     memory.file = new FileReader(memory, store.file);
   }
@@ -121,7 +123,9 @@ export class LogDisk implements DiskParts {
 
   journal(client: LogClient): Actor {
     this.#mayDie(client, JOURNAL);
-    this.#journal = new Journal(client, this.#disk, () => true);
+    const isStandIn = client.memory.threads.hasStandIn(client.flight.thread);
+    const opened = isStandIn ? this.#opened : undefined;
+    this.#journal = new Journal(client, this.#disk, () => true, opened);
     return this.#journal;
   }
 

@@ -169,14 +169,25 @@ export class MachineRun {
     }
     if (random.chance(0.3)) process.watch();
     if (!process.owner.isOnStack) process.owner.runEvents();
+    this.#startThread(process);
     this.#runThread(process, random.pick(process.threads));
     this.#recordDurable();
+  }
+
+  /** Sometimes lets a thread try to take over from the stand-in, which may be interrupted at a point. */
+  #startThread(process: SimulatedProcess): void {
+    const [{ standIn }, random, { recorder }] = [process, this.#random, this.#machine];
+    if (standIn === undefined || !random.chance(standIn.thread.isOnStack ? 0.5 : 0.03)) return;
+    const dies = !this.#isCalm && random.chance(0.3);
+    if (!process.tryTakeOver(standIn, dies)) return recorder.mark('stand-in was running');
+    recorder.trace(`${standIn.thread.name}: a thread takes over`);
+    recorder.mark(dies ? 'thread died after the hand-over' : 'thread took over');
   }
 
   #runThread(process: SimulatedProcess, own: ClientThread): void {
     if (own.thread.isOnStack || !process.isOpen) return;
     if (own.thread.isDead) return process.replaceThread(own);
-    own.thread.runEvents();
+    process.runEvents(own);
     if (own.isBusy || this.#isCalm || own === process.threads[0] || own.thread.isDead) return;
     const name = this.#random.pick(this.#operations);
     this.#machine.recorder.trace(`${own.thread.name}: ${name}`);
@@ -280,7 +291,8 @@ export class MachineRun {
 
   #kill(process: SimulatedProcess, thread: MachineThread, point: string): void {
     const { recorder } = this.#machine;
-    const isWholeProcess = thread === process.owner || this.#random.chance(0.4);
+    const isOwner = thread === process.owner || thread === process.standIn?.thread;
+    const isWholeProcess = isOwner || this.#random.chance(0.4);
     recorder.trace(`${isWholeProcess ? process.name : thread.name} dies at ${point}`);
     recorder.mark(`died at ${point}`);
     this.#recordDurable();

@@ -2,9 +2,10 @@
 import { suite } from 'uvu';
 import { runSeeds } from '../../../../actors/simulation/simulate-seeds.ts';
 import { amount, IS_LONG } from '../../../../shared-memory/testing/amounts.ts';
-import { simulateSharedStore } from './shared-simulation.ts';
+import { simulateSharedHandOver, simulateSharedStore } from './shared-simulation.ts';
 
 const SEEDS = amount('SEEDS', { short: 20, long: 300 });
+const HAND_OVER_SEEDS = amount('SEEDS', { short: 6, long: 150 });
 const HAPPENED = [
   'process joined',
   'process left',
@@ -45,6 +46,12 @@ simulation(`upholds its guarantees in ${SEEDS} seeds`, () => {
     run: simulateSharedStore,
   };
   runSeeds(run).expectMarks(IS_LONG ? [...HAPPENED, ...RARELY_HAPPENED] : HAPPENED);
+});
+
+simulation(`upholds its guarantees during hand-overs in ${HAND_OVER_SEEDS} seeds`, () => {
+  const run = { name: 'shared hand-over', file: import.meta.url, run: simulateSharedHandOver };
+  const rare = IS_LONG ? ['stand-in was running', 'thread died after the hand-over'] : [];
+  runSeeds({ ...run, count: HAND_OVER_SEEDS }).expectMarks(['thread took over', ...rare]);
 });
 
 simulation.run();

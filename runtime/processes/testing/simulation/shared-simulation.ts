@@ -33,7 +33,15 @@ const TRACE_LINES = process.env.SEED === undefined ? 0 : 400;
 const IGNORES_RECORDS: StoreVisitor = { begin() {}, entry() {}, absent() {}, trimmed() {} };
 
 export function simulateSharedStore(seed: number): Marks {
-  const simulation = new Seed(new Random(seed).fork('shared store'));
+  return simulate(new Seed(new Random(seed).fork('shared store'), false));
+}
+
+/** Like simulateSharedStore(), but the maintainer of each process starts as a stand-in. */
+export function simulateSharedHandOver(seed: number): Marks {
+  return simulate(new Seed(new Random(seed).fork('hand-over'), true));
+}
+
+function simulate(simulation: Seed): Marks {
   try {
     simulation.run();
   } catch (error) {
@@ -50,9 +58,11 @@ class Seed implements Recorder {
   readonly #history = new StoreHistory();
   readonly #shape: StoreShape;
   readonly #sizes: GivenSizes;
+  readonly #hasStandIns: boolean;
   #disk: SimulatedDisk;
 
-  constructor(random: Random) {
+  constructor(random: Random, hasStandIns: boolean) {
+    this.#hasStandIns = hasStandIns;
     const replicas = 1 + random.below(2);
     this.#random = random;
     this.#shape = smallShape(random.pick([512, 1024, 4096]));
@@ -86,7 +96,8 @@ class Seed implements Recorder {
   #runMachine(random: Random): void {
     const machine = new SimulatedMachine(this.#disk, random, this);
     const processes = new Set<SimulatedProcess>();
-    const setup = { machine, shape: this.#shape, sizes: this.#sizes, processes };
+    const [shape, sizes, hasStandIns] = [this.#shape, this.#sizes, this.#hasStandIns];
+    const setup = { machine, shape, sizes, hasStandIns, processes };
     const run = new MachineRun(setup, this.#history);
     run.run(Math.floor(random.logarithmic(10, STEPS_MAX)));
     if (run.crashed === undefined && random.chance(0.3)) {

@@ -40,6 +40,8 @@ export interface ProcessSetup {
   readonly machine: SimulatedMachine;
   readonly shape: StoreShape;
   readonly sizes: GivenSizes;
+  /** Whether each maintainer starts as a stand-in (protocol.md#stand-ins). */
+  readonly hasStandIns?: boolean;
   /** The processes that have the store open, or are opening it. */
   readonly processes: Set<SimulatedProcess>;
 }
@@ -154,6 +156,35 @@ export class SimulatedProcess {
     this.#setup.processes.delete(this);
   }
 
+  /** The maintainer, until a thread has taken over. It cannot die without its process. */
+  get standIn(): ClientThread | undefined {
+    const { threads, sizes } = this.memory;
+    return threads.hasStandIn(journalThread(sizes)) ? this.threads[0] : undefined;
+  }
+
+  /** Runs the timers and messages of a thread that are due. */
+  runEvents(own: ClientThread): void {
+    if (own !== this.standIn) return own.thread.runEvents();
+    const { threads } = this.memory;
+    assert(threads.tryEnterStandIn(own.client.flight.thread), 'an idle stand-in can be entered');
+    own.thread.runEvents();
+    threads.leaveStandIn(own.client.flight.thread);
+  }
+
+  /** Lets a new thread try to take over from the stand-in. If it succeeds, the thread may die at once. */
+  tryTakeOver({ thread, client }: ClientThread, dies: boolean): boolean {
+    const { threads } = this.memory;
+    const index = client.flight.thread;
+    assert(this.#ownerFlight !== undefined, 'the threads have been started');
+    if (!threads.tryTakeOver(index, threads.issueIncarnation())) return false;
+    assert(!thread.isOnStack, 'a thread takes over only from an idle stand-in');
+    thread.isDead = true;
+    retireChunksOf(this.memory, this.#ownerFlight, client.incarnation);
+    this.threads[0] = this.#startClient(index, 'successor');
+    this.threads[0].thread.isDead = dies;
+    return true;
+  }
+
   /** Cleans up after a dead thread, as the owner does, and starts a new thread in its place. */
   replaceThread(dead: ClientThread): void {
     const { threads } = this.memory;
@@ -210,7 +241,8 @@ export class SimulatedProcess {
         throw error;
       },
     });
-    this.threads.push(this.#startClient(maintainerIndex));
+    const role = this.#setup.hasStandIns ? 'stand-in' : undefined;
+    this.threads.push(this.#startClient(maintainerIndex, role));
     for (let i = 1; i <= clients; i++) this.threads.push(this.#startClient(actorThreads + i));
   }
 
@@ -220,14 +252,16 @@ export class SimulatedProcess {
     threads.setActive(index, true);
   }
 
-  #startClient(index: number): ClientThread {
+  #startClient(index: number, role?: 'stand-in' | 'successor'): ClientThread {
     const { machine } = this.#setup;
     const isMaintainer = index === journalThread(this.memory.sizes);
     const thread = machine.newThread(`${this.name}.${isMaintainer ? 'maintainer' : index}`);
-    const access = this.#accessOf(thread);
+    // A stand-in borrows the owner's files, through which it cannot grow the store.
+    const access = { ...this.#accessOf(thread), ...(role === 'stand-in' && { growTo: () => {} }) };
     const memory = new LogMemory(this.#buffers);
     memory.file = new FileReader(memory, access.store.file);
-    this.#claim(index);
+    if (role !== 'successor') this.#claim(index);
+    if (role === 'stand-in') memory.threads.beginStandIn(index);
     const flight = new Flight(memory.threads, index);
     this.#addPoints(thread, memory, flight);
     const client = clientOn({
