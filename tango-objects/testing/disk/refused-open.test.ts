@@ -53,7 +53,7 @@ function openWith(options: OpenOptions): Promise<Tango> {
   return open({ directory, ...options });
 }
 
-/** Fails in the last step of `open()`, when the threads are already running. */
+/** Fails in the last step of `open()`. */
 class FailingTango extends Tango {
   constructor(parts: TangoParts) {
     super(parts);
@@ -87,11 +87,24 @@ const REJECTIONS: Readonly<Record<string, Rejection>> = {
   },
   'a signal that is aborted while threads start': {
     code: 'ERR_ABORTED',
-    open: (more) => openWith({ ...more, signal: abortedAtNextThread() }),
+    open: (more) => openWith({ ...more, durability: 'later', signal: abortedAtNextThread() }),
+  },
+  'a signal that is aborted while no thread starts': {
+    code: 'ERR_ABORTED',
+    open(more) {
+      const controller = new AbortController();
+      const opening = openWith({ ...more, signal: controller.signal });
+      controller.abort();
+      return opening;
+    },
   },
   'a failure in the last step': {
     code: 'ERR_OUT_OF_MEMORY',
     open: (more) => openAs(FailingTango, { ...more, directory }),
+  },
+  'a failure in the last step, with threads': {
+    code: 'ERR_OUT_OF_MEMORY',
+    open: (more) => openAs(FailingTango, { ...more, directory, durability: 'later' }),
   },
   damage: {
     code: 'ERR_CORRUPT',
@@ -147,7 +160,7 @@ for (const [reason, { code, prepare, open }] of Object.entries(REJECTIONS)) {
 rejectedOpen('creates no store in an empty directory', async () => {
   rmSync(join(directory, 'log'));
   const signal = abortedAtNextThread();
-  assert.is(await codeOf(() => openWith({ ...MADE, signal })), 'ERR_ABORTED');
+  assert.is(await codeOf(() => openWith({ ...MADE, durability: 'later', signal })), 'ERR_ABORTED');
   assert.equal(readdirSync(directory), []);
 });
 
