@@ -78,6 +78,9 @@ function withoutApplicationOptions(words: readonly string[]): string[] {
 /** This module's URL. It is undefined if a bundler has converted the module to CommonJS. */
 const MODULE_URL: string | undefined = import.meta.url;
 
+/** The hash of the bundle that contains this module (tools/build/join.ts), or '' outside the bundle. */
+export const BUILD = /\/joined\/(\w+)\/bundle\/[^/]+$/.exec(MODULE_URL ?? '')?.[1] ?? '';
+
 /**
  * Returns the URL of a thread's entry module, such as `runtime/log-worker`. It relies on this module being
  * one folder below the root in the sources, in dist and in the package's own bundle. Throws ERR_UNSUPPORTED
@@ -121,6 +124,6 @@ export function bundledError(cause?: unknown): TangoError {
   const text =
     'tangolog cannot find the files from which it starts its threads. Exclude the package from the ' +
     'bundle (esbuild: --external:tangolog; Next.js: serverExternalPackages) and install it next to ' +
-    'the bundle; see docs/start/install.md';
+    'the bundle. If the package was upgraded, restart the process; see docs/start/install.md';
   return new TangoError('ERR_UNSUPPORTED', text, { cause });
 }

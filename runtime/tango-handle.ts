@@ -3,8 +3,10 @@ import { types } from 'node:util';
 import type { ActorSystem } from '../actors/actor-system.ts';
 import type { SocketAddress } from '../actors/local-socket.ts';
 import type { LogBuffers, LogMemory } from '../actors/log-memory.ts';
+import { BUILD } from '../actors/start-thread.ts';
 import type { MonitorConnection } from '../actors/watch.ts';
 import { invalid } from '../common/arguments.ts';
+import { TangoError } from '../common/tango-error.ts';
 import type { Backend, BackendClient, BackendHandle } from './backends/backend.ts';
 import type { ClientTimes, LinkKind } from './log/client-options.ts';
 import type { MailboxLink } from './log/mailbox-link.ts';
@@ -17,8 +19,8 @@ import type { OpenOptions } from './options/open-options.ts';
  * memory, so it is valid only in this process and does not survive conversion to JSON.
  */
 export interface TangoHandle extends BackendHandle {
-  /** @internal Marks the object as a handle. */
-  readonly tangolog: 1;
+  /** @internal Marks the object as a handle, and identifies the build that opened the log. */
+  readonly tangolog: string;
   /** @internal The log's shared memory. */
   readonly buffers: LogBuffers;
   /** @internal The default link of attached threads. */
@@ -47,11 +49,14 @@ const BUFFERS = [
   'usage',
 ] as const;
 
-/** Throws ERR_INVALID_ARGUMENT unless `handle` has the shape of a handle. Also detects a JSON copy. */
+/**
+ * Throws ERR_INVALID_ARGUMENT unless `handle` has the shape of a handle. Also detects a JSON copy, and
+ * the handle of another version, whose memory may have another layout.
+ */
 export function checkHandle(handle: unknown): asserts handle is TangoHandle {
   const { tangolog, buffers, times, registrar, watch } = (handle ?? {}) as Partial<TangoHandle>;
   const isValid =
-    tangolog === 1 &&
+    tangolog !== undefined &&
     Array.isArray(buffers?.units) &&
     BUFFERS.flatMap((name) => buffers[name]).every(types.isSharedArrayBuffer) &&
     typeof times?.holeFillMs === 'number' &&
@@ -59,6 +64,11 @@ export function checkHandle(handle: unknown): asserts handle is TangoHandle {
     typeof registrar.secret === 'string' &&
     typeof watch?.path === 'string';
   if (!isValid) throw invalid('handle', handle, `the handle of an open log (${hintFor(handle)})`);
+  // The modules outside the bundle have no hash, and are used together with the bundle.
+  const isUnbundled = tangolog === '' || (BUILD === '' && typeof tangolog === 'string');
+  if (tangolog === BUILD || isUnbundled) return;
+  const text = `another version of tangolog opened this log: build=${tangolog}, own=${BUILD}`;
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; after an upgrade, restart the process`);
 }
 
 function hintFor(handle: unknown): string {
