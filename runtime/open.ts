@@ -9,7 +9,7 @@ import { LogMemory } from '../actors/log-memory.ts';
 import { applyPlacement, hostingThreads, placeActors } from '../actors/placement.ts';
 import { firstProjection, NO_SEQUENCER } from '../actors/projection.ts';
 import { Attachment, Registrar } from '../actors/registrar.ts';
-import { threadEntry } from '../actors/start-thread.ts';
+import { BUILD, threadEntry } from '../actors/start-thread.ts';
 import { OwnTables } from '../actors/table-registry.ts';
 import { MonitorConnection, monitorLocation } from '../actors/watch.ts';
 import { abortedError, checkKeys } from '../common/arguments.ts';
@@ -141,7 +141,7 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
     if (!backend.startsEmpty) await link.run(continueLog(link.client));
     const shared = { buffers, link: kind, times, compactAt, watch, registrar: registrar.address };
     const tango = new Type({
-      handle: { tangolog: 1, ...shared, ...forAttachedThreads },
+      handle: { tangolog: BUILD, ...shared, ...forAttachedThreads },
       memory,
       link,
       backendClient,

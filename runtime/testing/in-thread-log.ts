@@ -96,7 +96,7 @@ export async function openInThread<T extends Tango>(
   return new Type({
     backendClient,
     handle: {
-      tangolog: 1,
+      tangolog: '',
       backend,
       buffers,
       link: kind,
