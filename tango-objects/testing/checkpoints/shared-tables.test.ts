@@ -42,7 +42,6 @@ function rebasesEnded(tango: Tango): Promise<void> {
 
 /** Opens a log whose list is a table with an empty overlay. It writes checkpoints only on request. */
 async function withTable(): Promise<[Tango, NumberTable]> {
-  // For a small log, open() waits until the threads of the table registries have started.
   const tango = await logs.openWithThreads({ compaction: false, logBytes: 2 ** 20 });
   const numbers = await numbersOf(tango);
   await add(numbers, 0, COUNT);
@@ -64,6 +63,13 @@ function isSameMemory(one: Float64Array, other: Float64Array): boolean {
 function startWorker(workerData: TableWorkerData): Worker {
   return new Worker(WORKER, { workerData });
 }
+
+tables('a table that was loaded before the threads started is shared afterwards', async () => {
+  const [tango, numbers] = await withTable();
+  assert.ok(viewsOf(tango).client.ownTables(), 'the registries have not been started');
+  const other = await numbersOf(await logs.attach(tango));
+  assert.ok(isSameMemory(numbers.table, other.table));
+});
 
 tables('clients and snapshots share one table, even after the housekeeper has died', async () => {
   const [tango, numbers] = await withTable();

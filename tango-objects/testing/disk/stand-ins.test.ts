@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { JournalStat } from '../../../shared-memory/journal-stats.ts';
 import { performance } from '../../../shared-memory/real-time.ts';
-import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { IS_LONG, inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { block } from '../../../shared-memory/testing/block.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
@@ -280,5 +280,21 @@ inLongRun(standIns)(
     assert.not(hold.signal.aborted);
   },
 );
+
+const asRoot = onlyIf(IS_LONG && process.getuid?.() === 0, standIns);
+
+asRoot('a store accepts changes after the process has dropped its privileges', async () => {
+  const peer = await logs.addPeer(Peer.inProcess()).open({ directory: logs.directory });
+  fs.chmodSync(logs.directory, 0o755);
+  await peer.run(async ({ tango }) => {
+    const map = await tango.map('map');
+    process.setuid?.(65_534);
+    await map.set(0, 0);
+    await tango.actorStats();
+    await Promise.all([map.set(1, 1), map.set(2, 2)]);
+  });
+  await peer.kill();
+  assert.is((await (await openStore()).map('map')).size, 3);
+});
 
 standIns.run();
