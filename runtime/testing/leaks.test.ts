@@ -8,6 +8,7 @@ import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount, IS_LONG, inLongRun } from '../../shared-memory/testing/amounts.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { open } from '../open.ts';
 import type { OpenOptions } from '../options/open-options.ts';
@@ -141,6 +142,22 @@ leaks(`opening and closing ${OPEN_CYCLES} logs leaks nothing`, async () => {
   };
   await checkCycles(batch, OPEN_CYCLES - settled, 4000);
 });
+
+inLongRun(leaks)(
+  `opening and closing ${OPEN_CYCLES} stores without threads leaks nothing`,
+  async () => {
+    const directory = temporaryDirectory();
+    const batch = async (cycles: number): Promise<void> => {
+      for (let i = 0; i < cycles; i++) {
+        await using tango = await open({ ...SMALL, link: 'direct', directory });
+        tango.log.appendSync(new Uint8Array(8));
+      }
+    };
+    const settled = Math.floor(OPEN_CYCLES * SETTLED);
+    await batch(settled);
+    await checkCycles(batch, OPEN_CYCLES - settled, 4000);
+  },
+);
 
 inLongRun(leaks)(`${ATTACH_CYCLES} attachments of one worker leak nothing`, async () => {
   const tango = await open({ ...SMALL, logBytes: 4 * MIB });
