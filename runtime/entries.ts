@@ -114,6 +114,7 @@ class LogSource implements FeedSource<DataEntry> {
 /** Reads several streams and merges their entries by position. */
 class StreamSource implements FeedSource<DataEntry> {
   readonly #context: EntriesContext;
+  readonly streams: ReadonlySet<StreamId>;
   readonly #readers: readonly StreamReader[];
   readonly #from: Position;
   /** The readers know of all their entries below this position. */
@@ -121,6 +122,7 @@ class StreamSource implements FeedSource<DataEntry> {
 
   constructor(context: EntriesContext, streams: readonly StreamId[], from: Position | undefined) {
     this.#context = context;
+    this.streams = new Set(streams);
     this.#readers = streams.map((stream) => new StreamReader(context.client, stream, from));
     this.#from = from ?? context.client.memory.sequencer.trimMark();
   }

@@ -9,6 +9,8 @@ import { hasHeartbeat, type ViewTable } from './view-table.ts';
 /** Sessions are polled POLLS_PER_SESSION times per timeout, but at least every SESSION_POLL_MS_MAX. */
 const SESSION_POLL_MS_MAX = 50;
 const POLLS_PER_SESSION = 20;
+/** A thread that watches no other session only sends heartbeats, at least this often. */
+const SESSION_BEAT_MS_MAX = 500;
 /**
  * An actor thread has stalled after this many polls without a new heartbeat. MISSED_POLLS_AT_START_MAX
  * applies instead until the detector first sees the heartbeat change, because a busy machine can take seconds
@@ -77,9 +79,23 @@ export function sessionPollMs(timeoutMs: number): number {
   return Math.min(SESSION_POLL_MS_MAX, timeoutMs / POLLS_PER_SESSION);
 }
 
-/** Creates a detector for sessions, to be polled every sessionPollMs(). An unused session never stalls. */
-export function sessionStallDetector(views: ViewTable, timeoutMs: number): StallDetector {
-  const polls = Math.ceil(timeoutMs / sessionPollMs(timeoutMs));
+/** Returns the longest interval between two heartbeats of a session. */
+export function sessionBeatMs(timeoutMs: number): number {
+  return Math.min(SESSION_BEAT_MS_MAX, timeoutMs / POLLS_PER_SESSION);
+}
+
+/**
+ * Creates a detector for sessions, to be polled every sessionPollMs(). An unused session never stalls.
+ * @param extraMs Extends the timeout.
+ */
+export function sessionStallDetector(
+  views: ViewTable,
+  timeoutMs: number,
+  extraMs = 0,
+): StallDetector {
+  const pollMs = sessionPollMs(timeoutMs);
+  // The last heartbeat may be older than the stall.
+  const polls = Math.ceil((timeoutMs + extraMs + (sessionBeatMs(timeoutMs) - pollMs)) / pollMs);
   const missLimit: MissLimit = (beats) => (hasHeartbeat(beats) ? polls : Number.POSITIVE_INFINITY);
   return new StallDetector((thread) => views.beats(thread), missLimit);
 }

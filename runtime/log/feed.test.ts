@@ -2,8 +2,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { allocateViewTable, ViewTable } from '../../shared-memory/view-table.ts';
+import { Arrivals } from './arrivals.ts';
 import { Feed } from './feed.ts';
-import { Arrivals, type LogClient } from './log-client.ts';
+import type { LogClient } from './log-client.ts';
 
 const feeds = suite('feeds');
 const DEADLINE_MS = 10_000;
@@ -11,10 +12,15 @@ const DEADLINE_MS = 10_000;
 /** Returns a client of a log that other threads append to constantly: every read finds a higher tail. */
 function busyClient(): LogClient {
   let tail = 0;
-  const sequencer = { rejectReason: () => 0 };
+  const sequencer = { rejectReason: () => 0, nextCandidate: () => 0 };
   const memory = { sequencer, capabilities: { hasDurableMark: false } };
   const arrivals = new Arrivals(new ViewTable(allocateViewTable(1)));
-  return { tail: () => tail++, arrivals, memory } as unknown as LogClient;
+  return {
+    tail: () => tail++,
+    arrivals,
+    memory,
+    context: { now: () => 0 },
+  } as unknown as LogClient;
 }
 
 feeds('a feed that finds no matching entries yields to the event loop', async () => {
@@ -27,7 +33,7 @@ feeds('a feed that finds no matching entries yields to the event loop', async ()
     return found;
   };
   const delivered = new Feed(busyClient(), bounds, { position: 0, next }).next();
-  await until('several reads', () => reads > 20);
+  await until('several reads', () => reads > 8);
   found = 'its own';
   assert.equal(await within(DEADLINE_MS, 'the entry', delivered), { done: false, value: found });
 });

@@ -5,7 +5,8 @@
  */
 
 import { abortedError } from '../../common/arguments.ts';
-import { unlessAborted, wakeAfter, whenAborted, yieldToEventLoop } from './abort.ts';
+import type { StreamSet } from '../../shared-memory/grant-ring.ts';
+import { unlessAborted, wakeAfter, yieldToEventLoop } from './abort.ts';
 import { checkCanBecomeDurable, durableTail } from './durable-results.ts';
 import { beginWait } from './endless-waits.ts';
 import type { LogClient } from './log-client.ts';
@@ -13,17 +14,21 @@ import type { Position } from './log-entry.ts';
 import { isClosing } from './open-state.ts';
 import { type Pin, pinLog } from './pins.ts';
 import { timeSliced } from './time-slices.ts';
+import { WaitingCalls } from './waiting-calls.ts';
 
 /**
- * The pause after a read that found nothing, before the feed asks to be notified of appends. It doubles each
- * time, because other threads may constantly append entries that are not for this feed, and every
- * notification costs those threads time.
+ * The pause before waiting feeds ask to be notified of appends. It doubles until a feed delivers something,
+ * because other threads may constantly append entries that are for no feed, and every notification costs
+ * those threads time.
  */
 const [PAUSE_MS, PAUSE_MS_MAX] = [1, 25];
 
 export interface FeedSource<T> {
   /** The lowest position that the source has yet to read. */
   readonly position: Position;
+  /** If set, the source reads only these streams, and skipTo() moves it past the entries of other streams. */
+  readonly streams?: StreamSet | undefined;
+  skipTo?(position: Position): void;
   /** Reads the next item below `readLimit.limit`. Resolves to undefined if there is none at present. */
   next(readLimit: ReadLimit): Promise<T | undefined>;
 }
@@ -108,7 +113,6 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   readonly #pin: Pin;
   readonly #readLimit = { limit: 0 };
   readonly #delivered = this.#deliver();
-  #pauseMs = PAUSE_MS;
   /** Unregisters the wait from beginWait(). It is set while there is nothing to deliver. */
   #endWait: (() => void) | undefined;
   /** Ends the current pause early. */
@@ -160,50 +164,21 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     this.#wake();
     this.#endWait?.();
     this.#endWait = undefined;
-    this.#pauseMs = PAUSE_MS;
   }
-
-  /** Returns whether durableTail() has passed the limit of the last read, or the feed has ended. */
-  readonly #hasNewEntries = (): boolean => {
-    this.#bounds.checkOpen();
-    checkCanBecomeDurable(this.#client);
-    return durableTail(this.#client) > this.#readLimit.limit;
-  };
 
   /**
    * Waits until there may be more to deliver, the signal is aborted or the feed ends. Keeps the thread
    * alive.
    */
-  async #pause(signal: AbortSignal | undefined): Promise<void> {
-    // An aborted signal does not fire its event again.
-    if (signal?.aborted) return;
+  async #pause(limit: Position): Promise<void> {
+    const { signal, checkOpen } = this.#bounds;
+    const feeds = waitingFeeds.get(this.#client) ?? new WaitingFeeds(this.#client, checkOpen);
+    if (this.#endWait === undefined) feeds.pauseMs = PAUSE_MS;
     this.#endWait ??= beginWait(signal);
-    const pauseMs = this.#pauseMs;
-    this.#pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
-    let cleanups: (() => void)[] = [];
-    await new Promise<void>((wake) => {
+    const seen = await feeds.calls.next(limit, this.#source.streams, signal, (wake) => {
       this.#wake = wake;
-      // An error only ends the pause. The next read throws it again.
-      const listen = (): void => void this.#untilNewEntries().then(wake, wake);
-      cleanups = [whenAborted(signal, wake), wakeAfter(pauseMs, listen)];
     });
-    for (const one of cleanups) one();
-  }
-
-  async #untilNewEntries(): Promise<void> {
-    const client = this.#client;
-    let tail = client.tail();
-    while (!this.#hasNewEntries()) {
-      client.sharedStore?.syncInBackground();
-      await client.arrivals.next(this.#hasNewEntries);
-      const before = tail;
-      tail = client.tail();
-      // The log was idle during the wait, so reset the backoff to deliver the next entry promptly.
-      if (tail === before) this.#pauseMs = PAUSE_MS;
-      // If the new entries are not durable yet, pause before checking again.
-      else if (client.sharedStore === undefined && !this.#hasNewEntries())
-        await new Promise<void>((go) => void wakeAfter(PAUSE_MS, go));
-    }
+    this.#source.skipTo?.(seen);
   }
 
   async *#deliver(): AsyncGenerator<T, undefined, undefined> {
@@ -224,7 +199,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
         } else if (limit >= end) return;
         else if (this.#readLimit.limit >= 0) {
           checkCanBecomeDurable(this.#client);
-          await this.#pause(signal);
+          await this.#pause(limit);
         }
       }
     } catch (error) {
@@ -234,5 +209,38 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     } finally {
       this.#end();
     }
+  }
+}
+
+const waitingFeeds = new WeakMap<LogClient, WaitingFeeds>();
+
+/** The feeds of one client that wait for durable entries. */
+class WaitingFeeds {
+  readonly calls: WaitingCalls;
+  pauseMs = PAUSE_MS;
+  readonly #client: LogClient;
+  #pauseEndedMs = 0;
+
+  constructor(client: LogClient, checkOpen: () => void) {
+    this.#client = client;
+    const end = (): Position => {
+      checkOpen();
+      return durableTail(client);
+    };
+    this.calls = new WaitingCalls(client, { end, prepare: () => this.#pause() });
+    waitingFeeds.set(client, this);
+  }
+
+  async #pause(): Promise<void> {
+    const client = this.#client;
+    client.sharedStore?.syncInBackground();
+    // After an idle period, deliver the next entry promptly. Do so too if entries only wait for the disk.
+    const wasIdle = client.context.now() - this.#pauseEndedMs >= PAUSE_MS_MAX;
+    if (wasIdle || durableTail(client) < client.tail()) this.pauseMs = PAUSE_MS;
+    const { pauseMs } = this;
+    this.pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
+    await new Promise<void>((resume) => void wakeAfter(pauseMs, resume));
+    this.#pauseEndedMs = client.context.now();
+    client.sharedStore?.syncInBackground();
   }
 }

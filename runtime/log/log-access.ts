@@ -93,6 +93,8 @@ export interface SharedStoreCalls extends FastAppender {
   reserve(ms: number): Procedure<void>;
   /** Ends the reservation if this thread has not used it. */
   cancelReservation(): void;
+  /** Returns true if the process with this number is known to have closed the store or died. */
+  hasExited(process: number): boolean;
   /** Makes other processes' entries wake this thread. Call it BEFORE the last check that precedes a wait. */
   watch(): void;
   /** Starts making the entries below the tail durable, and wakes the waiting threads when they are. */

@@ -4,7 +4,7 @@
  */
 
 import { isPromise } from 'node:util/types';
-import { DIRECTORY_ID } from './base/checkpoint-index.ts';
+import { CHECKPOINTS_ID, DIRECTORY_ID } from './base/checkpoint-index.ts';
 import {
   inTransactionError,
   type ObjectBinding,
@@ -40,6 +40,7 @@ import { isTrimmedError } from './records/entry-loader.ts';
 import {
   abortedError,
   beginWait,
+  checkCanBecomeDurable,
   checkPosition,
   commitIn,
   durabilityIn,
@@ -49,7 +50,9 @@ import {
   type Position,
   type Procedure,
   pause,
+  type StreamId,
   unwrittenError,
+  WaitingCalls,
 } from './records/log.ts';
 import { type LogReference, ReferenceReader } from './records/log-reference.ts';
 import { isOfCheckpoint, streamOf, type Update } from './records/record.ts';
@@ -89,6 +92,11 @@ export class Views {
   readonly transactions: Transactions;
   readonly #opener: ObjectOpener;
   readonly #time: Timekeeper;
+  /** The calls of until(). The objects' own waits are separate, so that the former cannot delay rechecks. */
+  readonly #waits: WaitingCalls;
+  readonly #objectWaits: WaitingCalls;
+  /** While the function of an until() runs, the streams of the objects that it has read. */
+  #readStreams: Set<StreamId> | undefined;
 
   /**
    * Builds the components from the bottom up: each one receives only components that were built before it.
@@ -109,6 +117,9 @@ export class Views {
     const sessions = (this.sessions = new Sessions(client, link.thread, follow));
     this.#references = new ReferenceReader(playback.loader);
     const thread = { client, link, openState, playback };
+    const log = { end: () => client.tail(), prepare: follow, wakeMask: () => playback.wakeMask };
+    this.#waits = new WaitingCalls(client, log);
+    this.#objectWaits = new WaitingCalls(client, log);
 
     // 2. The names of all objects, and the views of the open objects.
     const directory = (this.directory = this.#openDirectory());
@@ -211,25 +222,28 @@ export class Views {
 
   /** See Tango.until. */
   until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
-    const found = this.#until(read, signal);
+    const found = this.#until(read, signal, this.#waits);
     return this.link.durableResults?.whenDurable(found) ?? found;
   }
 
-  #until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
+  #until<T>(
+    read: () => T | undefined,
+    signal?: AbortSignal,
+    waits = this.#objectWaits,
+  ): Promise<T> {
     if (this.transactions.isInBody) throw inTransactionError('until()');
-    return this.#poll(read, signal);
+    return this.#poll(waits, read, signal);
   }
 
-  /** Calls `read` on up-to-date views whenever the log has new entries, until it returns a value. */
-  async #poll<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
-    const { client, playback } = this;
-    const hasNewEntries = (): boolean => !client.isTail(playback.position);
+  /** Calls `read` on up-to-date views whenever an object that it reads changes, until it returns a value. */
+  async #poll<T>(waits: WaitingCalls, read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     let endWait: (() => void) | undefined;
     try {
       for (;;) {
         if (signal?.aborted) throw abortedError(signal);
-        await this.follow();
-        const found = read();
+        const position = await this.follow();
+        const streams = new Set<StreamId>();
+        const found = this.#recordReads(read, streams);
         // A promise would count as a result at once, whatever it resolves to.
         if (isPromise(found)) {
           found.catch(() => {});
@@ -237,10 +251,22 @@ export class Views {
         }
         if (found !== undefined) return found;
         endWait ??= beginWait(signal);
-        await client.arrivals.next(hasNewEntries, signal, playback.wakeMask);
+        if (this.client.isTail(position)) checkCanBecomeDurable(this.client);
+        // A function that has read no object may depend on anything.
+        const needed = streams.size > 0 ? streams.add(DIRECTORY_ID).add(CHECKPOINTS_ID) : undefined;
+        await waits.next(position, needed, signal);
       }
     } finally {
       endWait?.();
+    }
+  }
+
+  #recordReads<T>(read: () => T, streams: Set<StreamId>): T {
+    this.#readStreams = streams;
+    try {
+      return read();
+    } finally {
+      this.#readStreams = undefined;
     }
   }
 
@@ -249,6 +275,8 @@ export class Views {
     this.largeViews.close();
     this.sessions.close();
     this.#plain.flush();
+    this.#waits.wakeAll();
+    this.#objectWaits.wakeAll();
   }
 
   /** See Tango.drop. */
@@ -358,6 +386,7 @@ export class Views {
       time,
       bind: (player) => host((boundPlayer = player)),
       read: (key) => {
+        this.#readStreams?.add(streamOf(id));
         const { current } = this.transactions;
         if (current === undefined) return this.#catchUp();
         current.readsNeedDurability ||= durableResults !== undefined;

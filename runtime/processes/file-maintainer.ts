@@ -16,9 +16,10 @@ import { DISK_FAILED, JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
+import { Dormancy } from '../log/arrivals.ts';
 import { dropFromUnits } from '../log/chain.ts';
 import { type ActorThread, clientOn, type LogClient } from '../log/log-client.ts';
-import { type Procedure, pause } from '../log/procedure.ts';
+import type { Procedure } from '../log/procedure.ts';
 import { OVERSHOOT } from '../objects/checkpoints/backpressure.ts';
 import { PendingTrims } from '../recovery/pending-trims.ts';
 import { repair } from '../recovery/repair.ts';
@@ -31,9 +32,11 @@ import { SharedFileClient } from './shared-file-client.ts';
 import { openStoreAccess, type SharedStoreLocation, type StoreAccess } from './store-access.ts';
 
 /** Negative, to distinguish it from the log client's timers. */
-const TIMER_SYNC = -1;
+const [TIMER_SYNC, TIMER_ROUND] = [-1, -2];
 /** The interval between two rounds. It is short enough to flush every change within 100 ms. */
 const ROUND_MS = 50;
+/** The interval while the file does not change. Any write to it ends that state at once. */
+const DORMANT_ROUND_MS = 1000;
 
 export class FileMaintainer implements Actor {
   readonly role = 'journal';
@@ -46,17 +49,38 @@ export class FileMaintainer implements Actor {
   /** The storage units have dropped every position below this mark. */
   #dropped = 0;
   #isCheckpointing = false;
+  readonly #dormancy: Dormancy;
+  #stopWatching: (() => void) | undefined;
+  #roundMs = Infinity;
+  #isInRound = false;
 
   constructor(client: LogClient, file: SharedFileClient, access: StoreAccess) {
     this.#client = client;
     this.#file = file;
     this.#trims = new PendingTrims(client);
     this.#space = new StoreSpace(client, file, access);
+    const listen = (onChange: () => void): boolean => {
+      this.release();
+      // Windows may not report writes to an open file.
+      if (process.platform === 'win32' || file.isClosed) return false;
+      this.#stopWatching = access.watch(() => {
+        this.release();
+        onChange();
+      });
+      // The 100 ms for this process's own changes must not depend on the file system's events.
+      if (this.#stopWatching !== undefined) client.arrivals.listen(onChange);
+      return this.#stopWatching !== undefined;
+    };
+    this.#dormancy = new Dormancy(listen, () => {
+      this.#schedule(0);
+      // This runs outside a poll of the host, which must learn of the timer.
+      client.memory.threads.wake(client.flight.thread);
+    });
   }
 
   start(context: ActorContext): void {
     this.#client.start(context);
-    this.#client.run(this.#runRounds(), { done: () => {}, failed: throwUnlessTangoError });
+    this.#startRound();
   }
 
   receive(message: Message): void {
@@ -70,6 +94,8 @@ export class FileMaintainer implements Actor {
   onTimer(timer: number): void {
     const { memory, context } = this.#client;
     if (timer >= 0) return this.#client.onTimer(timer);
+    if (timer === TIMER_ROUND)
+      return context.now() < this.#roundMs ? undefined : this.#startRound();
     let outcome: number = SlotOutcome.OK;
     try {
       // Follow FIRST: a request may be for a batch that only records a trim.
@@ -91,18 +117,51 @@ export class FileMaintainer implements Actor {
 
   /** Called when the log is closed. The owner makes the last sync. */
   finish(): void {
+    this.release();
     this.#file.close();
   }
 
-  *#runRounds(): Procedure<void> {
-    for (; !this.#file.isClosed; yield* pause(ROUND_MS)) {
-      try {
-        if (this.#file.hasJoined) yield* this.#round();
-      } catch (error) {
-        // The next round tries again. The application's own calls report a lasting failure.
-        this.#file.failure(error, 'the upkeep of the store has failed');
-      }
+  /** Stops watching the file and the log. */
+  release(): void {
+    if (this.#stopWatching === undefined) return;
+    this.#stopWatching();
+    this.#stopWatching = undefined;
+    this.#client.arrivals.end();
+  }
+
+  #schedule(ms: number): void {
+    const { context } = this.#client;
+    if (this.#isInRound || context.now() + ms >= this.#roundMs) return;
+    this.#roundMs = context.now() + ms;
+    context.after(ms, TIMER_ROUND);
+  }
+
+  #startRound(): void {
+    this.#roundMs = Infinity;
+    if (this.#file.isClosed) return;
+    this.#isInRound = true;
+    const ended = (state: string | undefined): void => {
+      this.#isInRound = false;
+      this.#schedule(this.#dormancy.isDormant(state) ? DORMANT_ROUND_MS : ROUND_MS);
+    };
+    this.#client.run(this.#tryRound(), { done: ended, failed: throwUnlessTangoError });
+  }
+
+  /** Runs a round. Returns a description of the store, or undefined if there is unfinished work. */
+  *#tryRound(): Procedure<string | undefined> {
+    const { sequencer, storeProgress } = this.#client.memory;
+    const { cursor, hasJoined } = this.#file;
+    try {
+      if (hasJoined) yield* this.#round();
+    } catch (error) {
+      // The next round tries again. The application's own calls report a lasting failure.
+      return void this.#file.failure(error, 'the upkeep of the store has failed');
     }
+    const trimMark = storeProgress?.trimMark() ?? 0;
+    const isTrimPending =
+      Math.min(sequencer.trimMark(), storeProgress?.retainedFrom() ?? 0) < trimMark;
+    if (!hasJoined || isTrimPending || sequencer.durableMark() < cursor.mark) return undefined;
+    return `${cursor.last.number}`;
   }
 
   *#round(): Procedure<void> {
@@ -179,6 +238,7 @@ export function maintainerWith(access: StoreAccess): (on: ActorThread) => Hosted
       specs: [{ id: clientActor(on.thread), actor }],
       adopt: () => undefined,
       finish: () => actor.finish(),
+      release: () => actor.release(),
       // The thread must not spin: it cannot see how busy the other processes keep the cores.
       servesIo: true,
     };

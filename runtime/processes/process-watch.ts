@@ -38,8 +38,6 @@ import { STORE_NAME } from '../store/store-file.ts';
 import { replacedError } from '../store/store-lock.ts';
 import type { SharedStoreLocation } from './store-access.ts';
 
-/** The interval between two rounds. With the polling of sessions, a death takes effect within 100 ms. */
-const WATCH_MS = 25;
 const HEARTBEATS_PER_SESSION = 10;
 
 /** Returns this process's record for the current time. */
@@ -54,8 +52,8 @@ export function recordOf(
     openedAt: location.openedAt,
     writtenAt: Date.now(),
     heartbeatMs: monotonicMs(),
-    // A lease starts at the last heartbeat. Add one interval, so that it never ends before the timeout.
-    leaseMs: sessionTimeoutMs + intervalMsOf(sessionTimeoutMs),
+    // A lease starts at the last heartbeat. Add the longest gap, so that it never ends before the timeout.
+    leaseMs: sessionTimeoutMs + 1.5 * intervalMsOf(sessionTimeoutMs),
     trimMark,
     blocksWriters: false,
   };
@@ -76,7 +74,11 @@ export function processWatchTask(
       if (!isSystemError && !(error instanceof TangoError)) throw error;
     }
   };
-  return { everyMs: WATCH_MS, round, close: () => watch.close() };
+  return {
+    everyMs: intervalMsOf(client.times.sessionTimeoutMs),
+    round,
+    close: () => watch.close(),
+  };
 }
 
 export class ProcessWatch {
@@ -108,7 +110,7 @@ export class ProcessWatch {
     this.#location = location;
     this.#table = processes;
     this.#progress = storeProgress;
-    this.#survey = new SessionSurvey(client);
+    this.#survey = new SessionSurvey(client, intervalMsOf(client.times.sessionTimeoutMs));
   }
 
   /** Throws only if the store's own file fails. */
@@ -157,8 +159,8 @@ export class ProcessWatch {
     const blocksWriters = this.#blocksWriters(nowMs);
     const isSame =
       trimMark === before?.trimMark && JSON.stringify(threads) === JSON.stringify(before.threads);
-    if (isSame && nowMs + WATCH_MS < before.heartbeatMs + intervalMsOf(sessionTimeoutMs))
-      return before;
+    // Renew after half an interval, because the next round may be up to a whole interval away.
+    if (isSame && nowMs < before.heartbeatMs + intervalMsOf(sessionTimeoutMs) / 2) return before;
     const record = {
       ...recordOf(this.#location, sessionTimeoutMs, trimMark),
       blocksWriters,
@@ -195,11 +197,11 @@ export class ProcessWatch {
   #report(nowMs: number): LivenessReport | undefined {
     // If no thread of this process has ever used a session, there is nothing to release.
     if (this.#client.memory.views.users() === 0) return undefined;
-    while (nowMs >= this.#nextSurveyMs) {
+    // Stalls are detected by counting polls. Do not make up for a long pause, in which no thread could run.
+    const intervalMs = intervalMsOf(this.#client.times.sessionTimeoutMs);
+    this.#nextSurveyMs = Math.max(this.#nextSurveyMs, nowMs - intervalMs);
+    for (; nowMs >= this.#nextSurveyMs; this.#nextSurveyMs += this.#survey.pollMs)
       this.#survey.endStalledSessions();
-      // Stalls are detected by counting polls. Do not make up for a long pause, in which no thread could run.
-      this.#nextSurveyMs = Math.max(this.#nextSurveyMs, nowMs - WATCH_MS) + this.#survey.pollMs;
-    }
     return this.#survey.report();
   }
 

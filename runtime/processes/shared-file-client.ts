@@ -242,6 +242,10 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     }
   }
 
+  hasExited(process: number): boolean {
+    return this.#access.hasExited?.(process) === true;
+  }
+
   watch(): void {
     if (!this.isClosed) this.#watcher.watch();
   }

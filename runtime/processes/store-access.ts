@@ -45,6 +45,8 @@ export interface StoreAccess extends Omit<WriteLock, 'descriptor' | 'close'> {
   growTo(bytes: number): void;
   /** Calls `onWrite` after writes to the store. Returns a stop function, or undefined on failure. */
   watch(onWrite: () => void): (() => void) | undefined;
+  /** Returns true if the roster shows that another process has closed the store or died. */
+  hasExited?(process: number): boolean;
   processes(): ProcessRecord[];
   close(): void;
 }
@@ -98,6 +100,12 @@ export async function openStoreAccess(
         }
       },
       watch: (onWrite) => tryWatch(path, onWrite),
+      hasExited: (process) => {
+        let isAlive = true;
+        if (process !== location.process)
+          succeeds(() => (isAlive = roster?.isAlive(process) ?? true));
+        return !isAlive;
+      },
       processes: () => (roster ? readProcesses(location, roster) : listProcesses(directory)),
       close,
     };

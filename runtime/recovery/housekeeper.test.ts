@@ -13,12 +13,18 @@ const housekeeper = suite('housekeeper');
 
 housekeeper('a change of membership runs the monitor without adding a timer', () => {
   const timers: number[] = [];
-  let rounds = 0;
-  const context = { after: (_ms: number, timer: number) => timers.push(timer) };
+  let [rounds, nowMs] = [0, 0];
+  const context = { after: (_ms: number, timer: number) => timers.push(timer), now: () => nowMs };
   const client = {
     context,
     times: { holeFillMs: 100 },
-    memory: { sizes: { isShared: true }, threads: { hasStandIn: () => false } },
+    map: { epoch: 1 },
+    memory: {
+      sizes: { isShared: true },
+      threads: { hasStandIn: () => false },
+      views: { wakeWaiters: () => {} },
+      sequencer: { tail: () => 0, decidedMark: () => 0, memoryMark: () => 0 },
+    },
     flight: { thread: 0 },
     start: () => {},
     onMembership: () => {},
@@ -30,6 +36,7 @@ housekeeper('a change of membership runs the monitor without adding a timer', ()
   const atStart = [...timers];
   for (let i = 0; i < 5; i++) actor.onMembership();
   assert.equal([rounds, timers], [5, atStart]);
+  nowMs = 100;
   for (const timer of timers.splice(0)) actor.onTimer(timer);
   assert.equal([rounds, timers], [6, atStart]);
 });

@@ -8,6 +8,8 @@
  *   checkpointer  writes the sequencer's stream state to the log
  *   warmer        pre-faults memory before it is written
  *
+ * The tasks share one timer, which slows down while the log does not change.
+ *
  * All tasks work on shared memory, through the housekeeper's own client. If the housekeeper dies, this work
  * is only delayed, and any other client can do the monitor's repairs.
  */
@@ -17,6 +19,7 @@ import { type UnitId, unitActor } from '../../actors/actor-ids.ts';
 import { FILL_ROUND_POSITIONS_MAX } from '../../actors/config.ts';
 import type { Message } from '../../actors/message.ts';
 import { TangoError } from '../../common/tango-error.ts';
+import { Dormancy } from '../log/arrivals.ts';
 import { dropFromUnits, fillPosition } from '../log/chain.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { type ActorThread, clientOn, type LogClient } from '../log/log-client.ts';
@@ -36,20 +39,24 @@ const MONITOR_MS = 100;
 const RESTORE_MS = 100;
 const CHECKPOINT_MS = 100;
 const WARM_MS = 50;
+/** The timer's interval while the log does not change. An append or an exit ends that state at once. */
+const DORMANT_MS = 500;
+/** Negative, to distinguish it from the log client's timers. */
+const TIMER_TICK = -1;
 
-/** A periodic task: round() runs, and runs again `everyMs` after it has completed. */
+/** A periodic task: round() runs, and runs again `everyMs` after it has started, or when it ends. */
 interface PeriodicTask {
   readonly everyMs: number;
   readonly round: () => Procedure<void>;
   isRunning?: boolean;
   /** Set if the task was triggered while it was running. The next round then starts immediately. */
   isTriggered?: boolean;
-  /** Whether the task's timer is pending. A round that was triggered early must not start a second one. */
-  hasTimer?: boolean;
+  dueMs?: number;
 }
 
 /** A periodic task that a backend adds. round() may make system calls, and runs outside a flight. */
 export interface BackendTask {
+  /** The longest interval between two rounds. It also applies while the log does not change. */
   readonly everyMs: number;
   round(): void;
   close(): void;
@@ -62,23 +69,50 @@ export function housekeeperOn(on: ActorThread, task?: BackendTask): Housekeeper 
     const message: StalledMessage = { stalled, incarnation };
     parentPort?.postMessage(message);
   };
-  return new Housekeeper(client, new Monitor({ client, thread: on.thread, onStalled }), task);
+  const monitor = new Monitor({ client, thread: on.thread, onStalled });
+  return new Housekeeper(client, monitor, task, (onChange) => {
+    client.arrivals.listen(onChange);
+    return true;
+  });
 }
 
 export class Housekeeper implements Actor {
   readonly role = 'housekeeper';
   readonly #client: LogClient;
   readonly #tasks: readonly PeriodicTask[];
+  readonly #monitor: Monitor;
+  readonly #dormancy: Dormancy;
+  readonly #dormantMs: number;
   #isScanWarm: boolean;
+  #tickMs = Infinity;
 
-  constructor(client: LogClient, monitor: Monitor, backendTask?: BackendTask) {
+  /** @param listen See Dormancy. Without it, as in the simulator, the timer never slows down. */
+  constructor(
+    client: LogClient,
+    monitor: Monitor,
+    backendTask?: BackendTask,
+    listen: (onChange: () => void) => boolean = () => false,
+  ) {
     this.#client = client;
+    this.#monitor = monitor;
+    this.#dormantMs = Math.min(DORMANT_MS, backendTask?.everyMs ?? Infinity);
+    this.#dormancy = new Dormancy(listen, () => {
+      this.#schedule(false);
+      // This runs outside a poll of the host, which must learn of the timer.
+      client.memory.threads.wake(client.flight.thread);
+    });
     const filler = new HoleFiller(client);
     const warmer = new ChunkWarmer(client);
     // Warming up saves the application's threads time, unless it runs in one of them.
     const isStandIn = client.memory.threads.hasStandIn(client.flight.thread);
     this.#isScanWarm = isStandIn;
     const { isShared, hasWindow } = client.memory.sizes;
+    const warming = {
+      get everyMs() {
+        return warmer.hasWorked ? WARM_MS : MONITOR_MS;
+      },
+      round: () => warmer.round(),
+    };
     this.#tasks = [
       { everyMs: MONITOR_MS, round: () => monitor.round() },
       { everyMs: RESTORE_MS, round: () => restore(client) },
@@ -86,34 +120,62 @@ export class Housekeeper implements Actor {
       // With a shared store, the maintainer writes the checkpoints. The units of a log on disk reuse the same
       // few chunks, and need no warming.
       ...(isShared ? [] : [{ everyMs: CHECKPOINT_MS, round: () => this.#checkpoint() }]),
-      ...(hasWindow || isStandIn ? [] : [{ everyMs: WARM_MS, round: () => warmer.round() }]),
+      ...(hasWindow || isStandIn ? [] : [warming]),
       ...(backendTask
-        ? [{ everyMs: backendTask.everyMs, round: () => this.#call(backendTask) }]
+        ? [
+            {
+              everyMs: Math.min(MONITOR_MS, backendTask.everyMs),
+              round: () => this.#call(backendTask),
+            },
+          ]
         : []),
     ];
   }
 
   start(context: ActorContext): void {
     this.#client.start(context);
-    for (const task of this.#tasks) this.#schedule(task);
+    this.#schedule(false);
+  }
+
+  /** Call it when a stand-in is discarded. */
+  release(): void {
+    this.#client.arrivals.end();
   }
 
   receive(message: Message): void {
     this.#client.receive(message);
   }
 
-  /** Negative timer numbers belong to the periodic tasks, and the other numbers to the client. */
   onTimer(timer: number): void {
-    if (timer >= 0) return this.#client.onTimer(timer);
-    const task = this.#tasks[-1 - timer];
-    task.hasTimer = false;
-    this.#run(task);
+    if (timer !== TIMER_TICK) return this.#client.onTimer(timer);
+    const nowMs = this.#client.context.now();
+    // Ignore a timer that an earlier one has replaced.
+    if (nowMs < this.#tickMs) return;
+    this.#tickMs = Infinity;
+    for (const task of this.#tasks) {
+      if (task.isRunning || nowMs < (task.dueMs ?? 0)) continue;
+      task.dueMs = nowMs + task.everyMs;
+      this.#run(task);
+    }
+    this.#schedule(this.#dormancy.isDormant(this.#state()));
   }
 
   /** Called when threads have joined or exited. Runs the monitor immediately. */
   onMembership(): void {
     this.#client.onMembership();
     this.#run(this.#tasks[0]);
+    // A writer may have died after it appended, but before it notified the waiters. This also ends dormancy.
+    this.#client.memory.views.wakeWaiters();
+  }
+
+  /** Describes what the tasks depend on. Returns undefined if they have unfinished work. */
+  #state(): string | undefined {
+    const { memory, map } = this.#client;
+    const { sequencer } = memory;
+    const tail = sequencer.tail();
+    if (this.#monitor.hasMissedHeartbeat || sequencer.decidedMark() < tail) return undefined;
+    if (this.#tasks.some((task) => task.isRunning)) return undefined;
+    return `${tail} ${sequencer.memoryMark()} ${map.epoch}`;
   }
 
   /**
@@ -131,9 +193,12 @@ export class Housekeeper implements Actor {
     this.#client.outsideFlight(() => task.round());
   }
 
-  #schedule(task: PeriodicTask): void {
-    task.hasTimer = true;
-    this.#client.context.after(task.everyMs, -1 - this.#tasks.indexOf(task));
+  #schedule(isDormant: boolean): void {
+    const { context } = this.#client;
+    const ms = isDormant ? this.#dormantMs : Math.min(...this.#tasks.map((task) => task.everyMs));
+    if (context.now() + ms >= this.#tickMs) return;
+    this.#tickMs = context.now() + ms;
+    context.after(ms, TIMER_TICK);
   }
 
   #run(task: PeriodicTask): void {
@@ -143,7 +208,6 @@ export class Housekeeper implements Actor {
     const ended = (): void => {
       task.isRunning = false;
       if (task.isTriggered) this.#run(task);
-      else if (!task.hasTimer) this.#schedule(task);
     };
     this.#client.run(task.round(), {
       done: ended,
@@ -240,6 +304,8 @@ const STEP_BYTES = 128 * 1024;
  *   ├── used by writers ──┼── touched by the warmer ──┼── not mapped yet ──┤
  */
 export class ChunkWarmer {
+  /** Whether the last round has touched any memory. Read-only outside this class. */
+  hasWorked = false;
   readonly #client: LogAccess;
   /** For each unit, the index of the first chunk that the warmer has not touched yet. */
   readonly #touched = new Map<UnitId, number>();
@@ -252,6 +318,7 @@ export class ChunkWarmer {
 
   *round(): Procedure<void> {
     const { map, memory } = this.#client;
+    this.hasWorked = false;
     for (const unit of map.units()) {
       const { chunks } = memory.unit(unit);
       let used = this.#used.get(unit) ?? 0;
@@ -261,6 +328,7 @@ export class ChunkWarmer {
       const end = Math.min(chunks.allocated(), used + ahead);
       for (let chunk = Math.max(used, this.#touched.get(unit) ?? 0); chunk < end; chunk++) {
         this.#touched.set(unit, chunk + 1);
+        this.hasWorked = true;
         for (let start = 0; start < chunks.chunkBytes; start += STEP_BYTES) {
           memory.unit(unit).prefault(chunk, start, start + STEP_BYTES);
           yield* pause(0);

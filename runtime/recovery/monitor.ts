@@ -29,6 +29,8 @@ export class Monitor {
   /** The last epoch that was found sealed, and the time at which that was first observed. */
   #sealedEpoch = 0;
   #sealedMs = 0;
+  /** Whether a thread has missed the last poll of the heartbeats. Read-only outside this class. */
+  hasMissedHeartbeat = false;
 
   constructor(options: MonitorOptions) {
     this.#options = options;
@@ -48,6 +50,7 @@ export class Monitor {
     const now = client.context.now();
     if (now - this.#heartbeatsPolledMs < HEARTBEAT_POLL_MS) return;
     this.#heartbeatsPolledMs = now;
+    this.hasMissedHeartbeat = false;
     const { threads, sizes } = client.memory;
     for (let thread = 0; thread < sizes.actorThreads; thread++) {
       // Skip the thread of the journal, the maintainer or the gateway: slow I/O would make it look stalled.
@@ -64,6 +67,7 @@ export class Monitor {
     const incarnation = client.memory.threads.incarnation(thread);
     const status = this.#stalls.poll(thread, incarnation);
     if (status === 'alive') client.suspects.delete(thread);
+    else this.hasMissedHeartbeat = true;
     if (status !== 'stalled') return;
     client.suspects.add(thread);
     onStalled(thread, incarnation);

@@ -17,10 +17,11 @@ export class SessionSurvey {
   readonly #memory: LogMemory;
   readonly #stalls: StallDetector;
 
-  constructor({ memory, times }: Pick<LogAccess, 'memory' | 'times'>) {
+  /** @param batchMs The longest period whose polls the caller makes all at once. */
+  constructor({ memory, times }: Pick<LogAccess, 'memory' | 'times'>, batchMs = 0) {
     this.#memory = memory;
     this.pollMs = sessionPollMs(times.sessionTimeoutMs);
-    this.#stalls = sessionStallDetector(memory.views, times.sessionTimeoutMs);
+    this.#stalls = sessionStallDetector(memory.views, times.sessionTimeoutMs, batchMs);
   }
 
   endStalledSessions(): void {

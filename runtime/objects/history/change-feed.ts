@@ -194,6 +194,14 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     return this.#entries.position;
   }
 
+  get streams(): StreamSet | undefined {
+    return this.#filter && this.#entries.isInitialized ? this : undefined;
+  }
+
+  skipTo(position: Position): void {
+    this.#entries.skipTo(position);
+  }
+
   async next(readLimit: ReadLimit): Promise<Change | undefined> {
     for (;;) {
       const { position, records } = this.#entry;
@@ -204,7 +212,11 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
         if (changes.length > 0) return { position, index, updates: changes };
         if (isSliceOver()) await yieldToEventLoop();
       }
-      if (this.#entries.position >= readLimit.limit) return undefined;
+      // A filter must be initialized before the feed waits, so that it can tell which streams matter.
+      const isReady = this.#filter === undefined || this.#entries.isInitialized;
+      const { limit } = readLimit;
+      const { position: next } = this.#entries;
+      if (next > limit || (next === limit && isReady)) return undefined;
       const entry = await this.#nextEntry(readLimit);
       if (entry === undefined) return undefined;
       await this.#learnNames(entry.position + 1);
@@ -313,6 +325,11 @@ class CommittedEntries {
 
   get position(): Position {
     return this.#position;
+  }
+
+  /** Skips entries that are known to be of other streams. */
+  skipTo(position: Position): void {
+    this.#position = Math.max(this.#position, position);
   }
 
   /** Returns the next entry below `readLimit` that has committed changes, or undefined if there is none. */

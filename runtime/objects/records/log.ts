@@ -10,12 +10,14 @@ export {
 } from '../../../common/arguments.ts';
 export { unlessAborted, yieldToEventLoop } from '../../log/abort.ts';
 export { EntryAppends } from '../../log/append-entry.ts';
+export { Dormancy } from '../../log/arrivals.ts';
 export { trimPrefix } from '../../log/chain.ts';
 export { type Completion, Deferred } from '../../log/deferred.ts';
 export { isDiskFullError } from '../../log/disk-error.ts';
 export { checkDurability, commitIn, type Durability, durabilityIn } from '../../log/durability.ts';
 export {
   allocateOnDisk,
+  checkCanBecomeDurable,
   type DurableResults,
   durableTail,
   untilRejected,
@@ -44,3 +46,4 @@ export { readPosition, unwrittenError } from '../../log/read.ts';
 export { StreamReader } from '../../log/stream-reader.ts';
 export { hasOwnSlice } from '../../log/tick-slices.ts';
 export { isSliceOver, runTimeSliced, TimeSlice, timeSliced } from '../../log/time-slices.ts';
+export { WaitingCalls } from '../../log/waiting-calls.ts';

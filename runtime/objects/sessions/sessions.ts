@@ -19,9 +19,10 @@
 
 import type { SessionState } from '../../../shared-memory/process-table.ts';
 import { firstIncarnation, processOf } from '../../../shared-memory/process-table.ts';
-import { clearInterval, setInterval, type Timer } from '../../../shared-memory/real-time.ts';
+import { clearTimeout, setTimeout, type Timer } from '../../../shared-memory/real-time.ts';
 import {
   type StallDetector,
+  sessionBeatMs,
   sessionPollMs,
   sessionStallDetector,
 } from '../../../shared-memory/stalls.ts';
@@ -60,7 +61,11 @@ export class Sessions {
   readonly #ending = new WeakMap<SessionHolder, Map<SessionId, Promise<void>>>();
   readonly #stalls: StallDetector;
   readonly #pollMs: number;
+  /** The interval while no session of another thread holds anything. */
+  readonly #beatMs: number;
+  readonly #sharedStore: LogClient['sharedStore'];
   #timer: Timer | undefined;
+  #timerMs = Infinity;
   #isClosed = false;
 
   constructor(client: LogClient, thread: ThreadIndex, follow: () => Promise<unknown>) {
@@ -69,6 +74,11 @@ export class Sessions {
     this.#memory = memory;
     this.own = new OwnSession(memory.views, thread, incarnation, memory.processes);
     this.#pollMs = sessionPollMs(times.sessionTimeoutMs);
+    // With etcd, a thread must notice promptly that it is cut off.
+    this.#beatMs = memory.capabilities.isRemote
+      ? this.#pollMs
+      : sessionBeatMs(times.sessionTimeoutMs);
+    this.#sharedStore = client.sharedStore;
     this.#stalls = sessionStallDetector(memory.views, times.sessionTimeoutMs);
   }
 
@@ -142,7 +152,7 @@ export class Sessions {
   /** Releases what this thread holds, so that no thread has to detect its exit. Call it BEFORE detaching. */
   close(): void {
     this.#isClosed = true;
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
     this.#timer = undefined;
     for (const holder of this.#holders) {
       holder.leave?.();
@@ -166,27 +176,37 @@ export class Sessions {
   #begin(): void {
     // After close(), playback may still register holders, but this thread's session word is no longer its
     // own.
-    if (this.#timer !== undefined || this.#isClosed) return;
+    if (this.#timerMs <= this.#pollMs || this.#isClosed) return;
     this.own.beat();
-    this.#timer = setInterval(() => this.#poll(), this.#pollMs).unref();
+    this.#pollIn(this.#pollMs);
+  }
+
+  #pollIn(ms: number): void {
+    clearTimeout(this.#timer);
+    this.#timerMs = ms;
+    this.#timer = setTimeout(() => this.#poll(), ms).unref();
   }
 
   #poll(): void {
+    this.#timerMs = Infinity;
     this.own.beat();
-    this.#endAll();
-    if (this.own.isUsed || this.#holders.size > 0) return;
-    clearInterval(this.#timer);
-    this.#timer = undefined;
+    if (this.#endAll()) this.#begin();
+    else if (this.#timerMs === Infinity && (this.own.isUsed || this.#holders.size > 0))
+      this.#pollIn(this.#beatMs);
   }
 
-  #endAll(): void {
+  /** Ends the sessions that are over. Returns true if any session is not this thread's live session. */
+  #endAll(): boolean {
+    let hasOthers = false;
     const threads = new Map<number, ThreadIndex | undefined>();
     for (const holder of this.#holders) {
       let isEmpty = holder.isBusy?.() !== true;
       holder.giveBack?.();
       for (const session of holder.sessions()) {
         isEmpty = false;
-        if (this.#statusOf(session, threads) !== 'alive') void this.#end(holder, session);
+        const isOver = this.#statusOf(session, threads) !== 'alive';
+        hasOthers ||= isOver || !this.own.isOwn(session);
+        if (isOver) void this.#end(holder, session);
       }
       for (const session of holder.endedSessions()) {
         isEmpty = false;
@@ -194,6 +214,7 @@ export class Sessions {
       }
       if (isEmpty) this.#holders.delete(holder);
     }
+    return hasOthers;
   }
 
   /** Appends the end of a session to one holder, unless that is in progress. Never rejects. */
@@ -259,6 +280,8 @@ export class Sessions {
 
   /** Returns the session's status from the process table, or undefined without etcd or a shared store. */
   #publishedStatusOf(session: SessionId): SessionState | undefined {
+    // Ask the roster, because the process table may be one heartbeat old.
+    if (this.#sharedStore?.hasExited(processOf(incarnationOf(session)))) return 'dead';
     return this.#memory.processes?.sessionState(incarnationOf(session), numberOf(session));
   }
 

@@ -25,6 +25,24 @@ for (const link of ['mailbox', 'direct'] as const) {
   });
 }
 
+until('a change reruns only the calls that have read the object', async () => {
+  const tango = await logs.open();
+  const [quiet, busy] = [await tango.map('quiet'), await tango.map<number, number>('busy')];
+  const [count, changes] = [500, 20];
+  let reads = 0;
+  const read = (): unknown => ++reads && quiet.get('key');
+  const waits = Array.from({ length: count }, () => tango.until(read));
+  for (let i = 0; i < changes; i++) {
+    const found = tango.until(() => busy.get(i));
+    await new Promise(setImmediate);
+    await busy.set(i, i);
+    await within(TIMEOUT_MS, 'the change', found);
+  }
+  assert.ok(reads < 3 * count, `${reads} reads`);
+  await quiet.set('key', 1);
+  await within(TIMEOUT_MS, 'all calls', Promise.all(waits));
+});
+
 until('reruns a transaction until it returns a value', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);

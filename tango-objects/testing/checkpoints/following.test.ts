@@ -84,7 +84,7 @@ following('an idle thread does not fall far behind', async () => {
       return position;
     },
   };
-  const follower = new IdlePlayback(client, views);
+  const follower = new IdlePlayback({ ...client, arrivals: { listen: () => {} } }, views);
   follower.begin();
   await until('the views catch up', () => position > 0);
   follower.end();
@@ -211,8 +211,14 @@ following('a view that fails to catch up is not retried in a tight loop', async 
     throw new Error('a part of the log is missing');
   };
   const views = { position: 0, isOpening: false, sync, maintain: () => {} };
-  const failing = new IdlePlayback({ tail: () => 1_000_000 }, views);
-  const healthy = new IdlePlayback({ tail: () => 0 }, { ...views, maintain: () => void polls++ });
+  const failing = new IdlePlayback(
+    { tail: () => 1_000_000, arrivals: { listen: () => {} } },
+    views,
+  );
+  const healthy = new IdlePlayback(
+    { tail: () => 0, arrivals: { listen: () => {} } },
+    { ...views, maintain: () => void polls++ },
+  );
   for (const playback of [failing, healthy]) playback.begin();
   await until('four polls', () => polls >= 4);
   for (const playback of [failing, healthy]) playback.end();
