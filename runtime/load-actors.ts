@@ -26,10 +26,14 @@ export async function loadActors(
   const createTask = await loadBackendTask(backend);
   return (on) => {
     const task = createTask?.(on);
+    const actor = housekeeperOn(on, task);
     return {
-      specs: [{ id: clientActor(thread), actor: housekeeperOn(on, task) }],
+      specs: [{ id: clientActor(thread), actor }],
       adopt,
-      release: () => task?.close(),
+      release: () => {
+        actor.release();
+        task?.close();
+      },
       // The thread must not spin: it cannot see how busy the other processes keep the cores.
       servesIo: memory.sizes.isShared === true,
     };
