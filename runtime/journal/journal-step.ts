@@ -105,12 +105,17 @@ export class JournalStep {
   markDurable(isFinal = false): void {
     const { writer } = this;
     const [{ number }, ms] = [writer.end, this.#client.context.now()];
-    if (number === this.#marked.number || (!isFinal && ms < this.#marked.ms + MARK_MS)) return;
+    if (this.isMarked || (!isFinal && ms < this.#marked.ms + MARK_MS)) return;
     this.#client.outsideFlight(() => {
       if (!this.#marks.load().isIntact() || !writer.isLastBatchInFile()) throw new StoreReplaced();
       this.#marks.raiseDurable(writer.file, number);
     });
     this.#marked = { number, ms };
+  }
+
+  /** Whether markDurable() has recorded the last batch. */
+  get isMarked(): boolean {
+    return this.writer.end.number === this.#marked.number;
   }
 
   /** Runs one step of shrinking the file and returns true if it was the last. Throws like write(). */

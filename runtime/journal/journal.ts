@@ -7,6 +7,9 @@
  * application threads (*callers*) can write batches themselves (caller-step.ts). If the journal's thread
  * dies, a new journal reads the file to find where to continue.
  *
+ * Entries that no thread waits for are collected for FLUSH_MS, and are often written by a caller meanwhile.
+ * Once the whole log is durable, the journal sleeps until the next append.
+ *
  * A shared store has no journal. See runtime/processes/file-maintainer.ts.
  */
 
@@ -19,6 +22,7 @@ import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../act
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
+import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
 import { fillPosition } from '../log/chain.ts';
 import { Deferred } from '../log/deferred.ts';
 import { type ActorThread, clientOn, type LogClient } from '../log/log-client.ts';
@@ -37,14 +41,25 @@ import { JournalStep } from './journal-step.ts';
 /** Timer ids are negative, to distinguish them from the log client's timers. */
 const TIMER_STEP = -1;
 const TIMER_POLL = -2;
-/** The maximum poll interval. The interval doubles while there is nothing to write. */
-const POLL_MS_MAX = 80;
-/** The initial poll interval while a thread waits for a position that is still being written. */
-const HOLE_POLL_MS = 0.02;
-/** The minimum poll interval while no thread is waiting. */
-const POLL_MS = 1;
-/** The poll interval while callers write the file. Their batches also include other threads' entries. */
-const CALLERS_POLL_MS = 10;
+const TIMER_SPACE = -3;
+/**
+ * The longest pause while the log is changing. An entry waits for at most two pauses, so that
+ * `durability: 'later'` is flushed within 100 ms.
+ */
+const FLUSH_MS = 40;
+/**
+ * A batch is large if it has this share of the grant window, or this many bytes. The pause then drops to
+ * BUSY_MS, and doubles with each later step. Otherwise a loop of 'later' changes would keep stopping at the
+ * grant limit (the benchmark `durable-set`).
+ */
+const [LARGE_SHARE, LARGE_BYTES, BUSY_MS] = [1 / 8, 64 * 1024, 1];
+/** The first pause while a request waits for the write lock, or for a position that is being written. */
+const RETRY_MS = 0.02;
+/**
+ * The interval at which a sleeping journal checks the disk's free space, for which there is no event.
+ * docs/operations/durability.md promises that a raised quota is noticed within a second.
+ */
+const SPACE_MS = 800;
 /** The pause before a write is retried on a full disk. */
 const FULL_PAUSE_MS = 100;
 /**
@@ -67,18 +82,28 @@ interface Request extends RequestHead {
   readonly staleMs: number;
 }
 
+/**
+ * Calls `woken` in the journal's thread once ViewTable.wakeWaiters() has changed `wakeCount`. An earlier call
+ * is harmless.
+ */
+export type WaitForWake = (wakeCount: number, woken: () => void) => void;
+
 export class Journal implements Actor {
   readonly role = 'journal';
   readonly #client: LogClient;
   readonly #folder: StoreFolder;
   readonly #isCurrentFile: FileCheck;
+  readonly #waitForWake: WaitForWake;
   readonly #reply = new Message();
   #requests: Request[] = [];
   /** Individually trimmed positions whose trim is not on disk yet. */
   readonly #trimmed = new Set<number>();
   readonly #shrinking = new ShrinkSchedule();
-  /** The current poll interval. */
-  #pauseMs = HOLE_POLL_MS;
+  /** The current pause between two steps, without and with unanswered requests. */
+  #pauseMs = FLUSH_MS;
+  #retryMs = RETRY_MS;
+  /** True while a call of #waitForWake is pending. */
+  #awaitsWake = false;
   /** True while a TIMER_STEP is pending. Timers cannot be cancelled, so only one is set at a time. */
   #isStepScheduled = false;
   /** The deadline of the earliest pending TIMER_POLL. Timers that fire before it are stale and ignored. */
@@ -90,19 +115,19 @@ export class Journal implements Actor {
   #steps: JournalStep | undefined;
   /** The durable mark after the last step. */
   #seenMark = 0;
-  /** Callers are expected to continue writing the file until this time. */
-  #callersActiveUntilMs = 0;
 
   /** @param opened The end of the file, if this thread has just opened the store. */
   constructor(
     client: LogClient,
     folder: StoreFolder,
     isCurrentFile: FileCheck,
+    waitForWake: WaitForWake,
     opened?: OpenedStore,
   ) {
     this.#client = client;
     this.#folder = folder;
     this.#isCurrentFile = isCurrentFile;
+    this.#waitForWake = waitForWake;
     if (opened === undefined) return;
     this.#steps = this.#stepsFor(opened);
     this.#seenMark = opened.writer.mark;
@@ -114,6 +139,7 @@ export class Journal implements Actor {
     // on disk.
     const reason = this.#client.memory.sequencer.rejectReason();
     if (reason !== DISK_FULL) this.#failure = reason;
+    context.after(SPACE_MS, TIMER_SPACE);
     this.#step();
   }
 
@@ -127,20 +153,25 @@ export class Journal implements Actor {
     const trimMark = memory.sequencer.trimMark();
     const staleMs = context.now() + STALE_AFTER_TIMEOUTS * times.requestMs;
     this.#requests.push({ type, from, to, operation, tenant, epoch, position, trimMark, staleMs });
-    this.#pauseMs = HOLE_POLL_MS;
+    this.#retryMs = RETRY_MS;
     this.#stepSoon();
   }
 
   onTimer(timer: number): void {
     if (timer >= 0) return this.#client.onTimer(timer);
+    const { context } = this.#client;
     if (timer === TIMER_STEP) this.#isStepScheduled = false;
-    else if (this.#client.context.now() < this.#nextPollMs) return;
-    else this.#nextPollMs = Number.POSITIVE_INFINITY;
+    else if (timer === TIMER_POLL) {
+      if (context.now() < this.#nextPollMs) return;
+      this.#nextPollMs = Number.POSITIVE_INFINITY;
+    } else if (this.#failure === 0) context.after(SPACE_MS, TIMER_SPACE);
     this.#step();
   }
 
   onMembership(): void {
     this.#client.onMembership();
+    // A thread may have died after an append, or while it was waking the journal.
+    if (this.#awaitsWake) this.#sleep();
   }
 
   /**
@@ -231,26 +262,40 @@ export class Journal implements Actor {
     const callersAreWriting =
       this.#steps !== undefined && mark > this.#seenMark && !this.#hasRequests;
     this.#seenMark = mark;
-    const nowMs = this.#client.context.now();
     if (this.#steps !== undefined) evict(this.#client);
-    if (callersAreWriting && !this.#shrinking.isInProgress) {
-      this.#callersActiveUntilMs = nowMs + POLL_MS_MAX;
-      return this.#pollIn(CALLERS_POLL_MS);
-    }
+    if (callersAreWriting && !this.#shrinking.isInProgress) return this.#pollIn(FLUSH_MS);
     try {
+      const wasAsked = this.#hasRequests;
       const steps = this.#tryLock(this.#client.membership.lives);
-      writeLock.setWanted(steps === undefined && this.#hasRequests);
-      const isIdle = steps === undefined || !this.#serve(steps);
-      this.#pauseMs = isIdle ? Math.min(2 * this.#pauseMs, POLL_MS_MAX) : HOLE_POLL_MS;
-      const isBehind = !isIdle && this.#seenMark < this.#client.tail();
-      if (!isIdle && !isBehind && this.#shrinking.isInProgress) this.#pollIn(POLL_MS);
-      else if (nowMs < this.#callersActiveUntilMs && !this.#hasRequests)
-        this.#pollIn(CALLERS_POLL_MS);
-      else if (isBehind) this.#stepSoon();
-      else this.#pollIn(Math.max(this.#pauseMs, this.#hasRequests ? HOLE_POLL_MS : POLL_MS));
+      writeLock.setWanted(steps === undefined && wasAsked);
+      const hasWorked = steps !== undefined && this.#serve(steps);
+      const isBusy = hasWorked && (this.#shrinking.isInProgress || hasLargeBatch(steps));
+      this.#pauseMs = isBusy ? BUSY_MS : Math.min(2 * this.#pauseMs, FLUSH_MS);
+      this.#retryMs = hasWorked ? RETRY_MS : Math.min(2 * this.#retryMs, FLUSH_MS);
+      const isBehind = hasWorked && this.#seenMark < this.#client.tail();
+      if (isBehind && (isBusy || wasAsked)) this.#stepSoon();
+      else if (this.#hasRequests) this.#pollIn(this.#retryMs);
+      else if (hasWorked || !this.#steps?.isMarked || steps === undefined)
+        this.#pollIn(this.#pauseMs);
+      else this.#sleep();
     } catch (error) {
       this.#failed(error);
     }
+  }
+
+  /** Waits for the next append or prefix trim, unless there has been one since the last step. */
+  #sleep(): void {
+    const { sequencer, usage, views } = this.#client.memory;
+    // Register BEFORE the check, so that any later change wakes the journal.
+    const wakeCount = views.prepareToWait(WAKE_ON_LOG);
+    if (this.#seenMark < this.#client.tail() || usage.reclaimedTo() < sequencer.trimMark())
+      return this.#pollIn(this.#pauseMs);
+    if (this.#awaitsWake) return;
+    this.#awaitsWake = true;
+    this.#waitForWake(wakeCount, () => {
+      this.#awaitsWake = false;
+      this.#pollIn(this.#pauseMs);
+    });
   }
 
   get #hasRequests(): boolean {
@@ -424,6 +469,10 @@ export class Journal implements Actor {
   }
 }
 
+function hasLargeBatch({ batches: { batch }, window }: JournalStep): boolean {
+  return batch.positions >= LARGE_SHARE * window || batch.bytes >= LARGE_BYTES;
+}
+
 /** Returns the code with which all later changes are rejected. */
 function failureOf(error: unknown): number {
   return error instanceof StoreReplaced ? STORE_REPLACED : DISK_FAILED;
@@ -437,7 +486,19 @@ export function journalOn(
 ): HostedActors {
   const isCurrentFile = fileCheck(join(directory, STORE_NAME), file);
   const folder = borrowedFolder(on.memory.sharedFile.descriptor(), directory);
-  const actor = new Journal(clientOn(on), folder, isCurrentFile, opened);
-  const finish = (): void => actor.finish();
-  return { specs: [{ id: clientActor(on.thread), actor }], adopt: () => undefined, finish };
+  const { views, threads } = on.memory;
+  const waitForWake: WaitForWake = async (wakeCount, woken) => {
+    await views.waitAsync(wakeCount, Number.POSITIVE_INFINITY);
+    woken();
+    // The thread has gone to sleep without the timer that `woken` has set.
+    threads.wake(on.thread);
+  };
+  const actor = new Journal(clientOn(on), folder, isCurrentFile, waitForWake, opened);
+  return {
+    specs: [{ id: clientActor(on.thread), actor }],
+    adopt: () => undefined,
+    finish: () => actor.finish(),
+    // End the wait, which would otherwise retain the log's memory.
+    release: () => views.wakeWaiters(WAKE_ON_LOG),
+  };
 }

@@ -351,6 +351,8 @@ export function* trimPrefix(
   // Read the holds AFTER waiting for the disk, so that a hold taken during the wait is respected.
   const position = Math.min(end, lowestHold?.() ?? end);
   sequencer.raiseTrimMark(position);
+  // Wake the journal, which reclaims the trimmed part of the file.
+  if (sequencer.isDurable) client.memory.views.wakeWaiters();
   yield* dropFromUnits(client, position);
   client.counters.add(Counter.TRIMS);
 }

@@ -76,6 +76,7 @@ test('a lone caller syncs in its own tick, until a second caller arrives', () =>
   const lone = Array.from({ length: 33 }, () => isAtOnce(1));
   assert.equal([lone.indexOf(true), lone.lastIndexOf(false)], [16, 31]);
   isAtOnce(2);
+  assert.equal(scheduled, [], 'both callers share the inline sync');
   assert.not(isAtOnce(1));
 });
 

@@ -109,7 +109,7 @@ export function* allocateOnDisk(client: LogAccess, bytes: number): Procedure<voi
   }
 }
 
-/** Wakes the journal, which otherwise only polls. Returns once it has written, or the request times out. */
+/** Has the journal write at once. Returns once it has written, or the request times out. */
 export function* wakeJournal(client: LogAccess): Procedure<void> {
   yield* send(client, MessageType.JOURNAL_SYNC, client.memory.sequencer.durableMark() + 1);
 }
@@ -188,7 +188,7 @@ export interface DurableResultsHost {
 
 /**
  * Delays the result of each of this thread's calls until every position that was granted before the result
- * became available is durable. Callers share syncs (group commit). A lone caller on a fast disk syncs the
+ * became available is durable. Callers share syncs (group commit). On a fast disk, this thread syncs the
  * file itself, which saves waking the journal's thread.
  */
 export class DurableResults {
@@ -249,14 +249,10 @@ export class DurableResults {
     // Results are reported in order, so this one waits behind any earlier results, even if it is durable.
     if (isDurable && this.#waiting.length === 0) return end(undefined);
     this.#waiting.add({ position, end });
-    const { writeLock, sizes } = this.#client.memory;
+    const { memory } = this.#client;
     const canSync = this.#thread.inlineSync?.isClosed === false;
-    const isAlone = canSync && this.#waiting.length === 1;
-    const isSyncFast = writeLock.isAvailable && isDiskFast(this.#client.memory);
-    this.#soloStreak = isAlone ? this.#soloStreak + 1 : 0;
-    // A thread with several callers has other work to do, and leaves the sync to the journal. In a shared
-    // store, however, other processes use the cores meanwhile, so waking another thread only adds work.
-    if (!isSyncFast || !(sizes.isShared ? canSync : isAlone)) {
+    this.#soloStreak = this.#waiting.length === 1 ? this.#soloStreak + 1 : 0;
+    if (!canSync || !memory.writeLock.isAvailable || !isDiskFast(memory)) {
       // Ask at the end of the tick, so that one sync covers all the changes of the tick.
       if (!this.#isRequestScheduled) this.#thread.schedule(() => this.requestSync(), true);
       this.#isRequestScheduled = true;
