@@ -24,7 +24,7 @@ import type { StoreShape } from '../../../store/store-shape.ts';
 import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import { createStore } from '../../../store/testing/store-entries.ts';
 import { CallerStep } from '../../caller-step.ts';
-import { Journal } from '../../journal.ts';
+import { Journal, type WaitForWake } from '../../journal.ts';
 
 const SHORTEST_MS = 0.05;
 const LONGEST_MS = 50;
@@ -53,6 +53,8 @@ export class LogDisk implements DiskParts {
   readonly #shape: StoreShape;
   /** The most recently started journal. */
   #journal: Journal | undefined;
+  /** Set while the journal sleeps. It gets the current wake-up count. */
+  #wakeJournal: ((wakeCount: number) => void) | undefined;
   /** The actor that is making disk calls. */
   #writer: ActorId = JOURNAL;
 
@@ -89,7 +91,7 @@ export class LogDisk implements DiskParts {
 
   attach(memory: LogMemory, actor: ActorId): void {
     assert(this.#file !== undefined, 'the log was filled');
-    const { sequencer, usage } = memory;
+    const { sequencer, usage, views } = memory;
     const world = this.#world;
     memory.file = new FileReader(memory, this.#file);
     replace(
@@ -102,6 +104,10 @@ export class LogDisk implements DiskParts {
       'positionBefore',
       (before) => (bytes) => before(Number(bytes) / this.byteWeight),
     );
+    replace(views, 'wakeWaiters', (wake) => (wakeMask) => {
+      wake(wakeMask);
+      this.#wakeJournal?.(views.prepareToWait(0));
+    });
     replace(sequencer, 'pauseUntilDurable', (pause) => (position) => {
       world.effect(actor);
       pause(position);
@@ -123,9 +129,18 @@ export class LogDisk implements DiskParts {
 
   journal(client: LogClient): Actor {
     this.#mayDie(client, JOURNAL);
+    // The wait of a previous journal has ended with its thread.
+    this.#wakeJournal = undefined;
+    const waitForWake: WaitForWake = (wakeCount, woken) => {
+      this.#wakeJournal = (count) => {
+        if (count === wakeCount) return;
+        this.#wakeJournal = undefined;
+        this.#world.actAfter(JOURNAL, 0, woken);
+      };
+    };
     const isStandIn = client.memory.threads.hasStandIn(client.flight.thread);
     const opened = isStandIn ? this.#opened : undefined;
-    this.#journal = new Journal(client, this.#disk, () => true, opened);
+    this.#journal = new Journal(client, this.#disk, () => true, waitForWake, opened);
     return this.#journal;
   }
 
