@@ -147,7 +147,7 @@ export class ProcessWatch {
     this.#file?.close();
     if (this.#log === undefined) return;
     this.#log.roster.close();
-    closeSync(this.#log.descriptor);
+    if (this.#log.descriptor !== this.#location.spareDescriptor) closeSync(this.#log.descriptor);
   }
 
   /** Publishes this process's record if it has changed, or if a heartbeat is due. Returns the record. */
@@ -217,8 +217,15 @@ function intervalMsOf(sessionTimeoutMs: number): number {
   return Math.min(HEARTBEAT_MS_MAX, sessionTimeoutMs / HEARTBEATS_PER_SESSION);
 }
 
-function openLog({ directory, file }: SharedStoreLocation) {
-  const descriptor = openSync(join(directory, STORE_NAME), 'r+');
+function openLog({ directory, file, spareDescriptor }: SharedStoreLocation) {
+  let descriptor: number;
+  try {
+    descriptor = openSync(join(directory, STORE_NAME), 'r+');
+  } catch (error) {
+    const isDenied = (error as NodeJS.ErrnoException).code === 'EACCES';
+    if (!isDenied || spareDescriptor === undefined) throw error;
+    return { descriptor: spareDescriptor, roster: rosterOn(spareDescriptor) };
+  }
   try {
     const { dev, ino } = fstatSync(descriptor, { bigint: true });
     if (dev !== file.dev || ino !== file.ino) throw replacedError(directory);

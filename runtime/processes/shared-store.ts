@@ -11,7 +11,8 @@
  * The last process to close the store records that no further position has been granted. Without that
  * batch, the next process assumes a power loss, and turns the grant window into junk.
  */
-import { fstatSync } from 'node:fs';
+import { closeSync, fstatSync, openSync } from 'node:fs';
+import { join } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -27,7 +28,7 @@ import { isFailedSync, isFull } from '../store/file-system.ts';
 import { FROZEN_MS, ProcessFile, readProcesses } from '../store/process-files.ts';
 import { NO_JOINING } from '../store/process-roster.ts';
 import { directoryError, type StoreDirectory, waitForDirectory } from '../store/store-directory.ts';
-import type { StoreFile } from '../store/store-file.ts';
+import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
 import { openWriteLock, type StoreLock, type WriteLock } from '../store/store-lock.ts';
 import { blockedError } from './file-lock.ts';
 import { ProcessWatch, recordOf } from './process-watch.ts';
@@ -100,6 +101,7 @@ export class SharedStore {
       setProcessNumber(memory, location.process, this.#joined?.cursor.last.number ?? 0);
       // The other threads open the store by its final name, so a new file has to be installed now.
       if (this.#disk.isTemporary) await this.#commit(memory);
+      this.location = { ...location, spareDescriptor: openSync(join(path, STORE_NAME), 'r+') };
       // Fill the process table now, because the first objects may be opened before the housekeeper runs.
       const watch = new ProcessWatch({ memory, times: { ...DEFAULT_TIMES, ...options } }, location);
       try {
@@ -137,6 +139,8 @@ export class SharedStore {
     } catch (error) {
       failure = error;
     }
+    if (this.location?.spareDescriptor !== undefined) closeSync(this.location.spareDescriptor);
+    this.location = undefined;
     const writeLock = this.#writeLock;
     [this.#member, this.#writeLock] = [undefined, undefined];
     await Promise.allSettled([writeLock?.close(), this.#disk.close()]);

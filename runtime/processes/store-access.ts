@@ -29,6 +29,8 @@ export interface SharedStoreLocation extends StoreLocation {
   readonly openedAt: number;
   /** See ProcessRoster.tryEnter(). */
   readonly directoryId: number;
+  /** An open file for the housekeeper, which may start after the process has dropped its privileges. */
+  readonly spareDescriptor?: number;
 }
 
 export interface StoreAccess extends Omit<WriteLock, 'descriptor' | 'close'> {

@@ -297,4 +297,16 @@ asRoot('a store accepts changes after the process has dropped its privileges', a
   assert.is((await (await openStore()).map('map')).size, 3);
 });
 
+asRoot('a shared store grants locks after the process has dropped its privileges', async () => {
+  const options = { directory: logs.directory, processes: true, sessionTimeoutMs: 1000 };
+  const peer = await logs.addPeer(Peer.inProcess()).open(options);
+  await peer.run(async ({ tango }) => {
+    const lock = await tango.lock('lock');
+    process.setuid?.(65_534);
+    // Block for longer than the lease that open() has taken.
+    for (const endMs = Date.now() + 1500; Date.now() < endMs; );
+    await lock.acquire();
+  });
+});
+
 standIns.run();
