@@ -63,11 +63,14 @@ export class StallDetector {
   }
 }
 
-/** Creates a detector for actor threads. Each poll wakes a sleeping thread, so that it sends a heartbeat. */
-export function actorStallDetector(threads: ThreadTable): StallDetector {
+/**
+ * Creates a detector for actor threads.
+ * @param wakes Whether each poll wakes a sleeping thread, so that it sends a heartbeat.
+ */
+export function actorStallDetector(threads: ThreadTable, wakes = true): StallDetector {
   const beatsOf: Beats = (thread) => {
     const beats = threads.heartbeat(thread);
-    threads.wake(thread);
+    if (wakes) threads.wake(thread);
     return beats;
   };
   return new StallDetector(beatsOf, (_beats, isFirst) =>

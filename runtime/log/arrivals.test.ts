@@ -26,15 +26,15 @@ arrivals('work is dormant only while it listens and nothing changes', () => {
     return canListen;
   };
   const dormancy = new Dormancy(listen, () => wakes++);
-  const rounds = (state: unknown) => Array.from({ length: 12 }, () => dormancy.isDormant(state));
+  const rounds = (state: unknown) => Array.from({ length: 12 }, () => dormancy.onRound(state));
   assert.not(rounds(1).includes(true));
   canListen = true;
   assert.not(rounds(undefined).includes(true));
   assert.ok(rounds(1).at(-1));
   onChange();
-  assert.equal([wakes, dormancy.isDormant(1)], [1, false]);
+  assert.equal([wakes, dormancy.onRound(1)], [1, false]);
   assert.ok(rounds(1).at(-1));
-  assert.not(dormancy.isDormant(2));
+  assert.not(dormancy.onRound(2));
 });
 
 arrivals.run();

@@ -49,7 +49,8 @@ export class Dormancy {
   readonly #onWake: () => void;
   #state: unknown;
   #quietRounds = 0;
-  #isDormant = false;
+  /** Read-only outside this class. */
+  isDormant = false;
 
   /**
    * @param listen Arranges a call of `onChange` at the next change. Returns false if that is not possible.
@@ -64,23 +65,23 @@ export class Dormancy {
    * Call it once per round. Returns true if the next round can wait for a change or a long timer.
    * @param state A value that differs after every change, or undefined if there is unfinished work.
    */
-  isDormant(state: unknown): boolean {
+  onRound(state: unknown): boolean {
     if (state === undefined || state !== this.#state) {
       this.#state = state;
       this.#quietRounds = 0;
-      this.#isDormant = false;
+      this.isDormant = false;
     } else if (++this.#quietRounds >= QUIET_ROUNDS) {
       // Listen one round BEFORE slowing down, so that the next round finds a change that came just earlier.
-      if (this.#quietRounds > QUIET_ROUNDS) this.#isDormant = true;
+      if (this.#quietRounds > QUIET_ROUNDS) this.isDormant = true;
       else if (!this.#listen(this.#onChange)) this.#quietRounds = 0;
     }
-    return this.#isDormant;
+    return this.isDormant;
   }
 
   readonly #onChange = (): void => {
-    const wasDormant = this.#isDormant;
+    const wasDormant = this.isDormant;
     this.#quietRounds = 0;
-    this.#isDormant = false;
+    this.isDormant = false;
     if (wasDormant) this.#onWake();
   };
 }

@@ -234,12 +234,14 @@ class WaitingFeeds {
   async #pause(): Promise<void> {
     const client = this.#client;
     client.sharedStore?.syncInBackground();
-    // After an idle period, deliver the next entry promptly. Do so too if entries only wait for the disk.
     const wasIdle = client.context.now() - this.#pauseEndedMs >= PAUSE_MS_MAX;
+    // After an idle period, deliver the next entry promptly. Do so too if entries only wait for the disk.
     if (wasIdle || durableTail(client) < client.tail()) this.pauseMs = PAUSE_MS;
-    const { pauseMs } = this;
-    this.pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
-    await new Promise<void>((resume) => void wakeAfter(pauseMs, resume));
+    if (!wasIdle) {
+      const { pauseMs } = this;
+      this.pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
+      await new Promise<void>((resume) => void wakeAfter(pauseMs, resume));
+    }
     this.#pauseEndedMs = client.context.now();
     client.sharedStore?.syncInBackground();
   }

@@ -6,7 +6,12 @@
 import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { trimPosition, trimPrefix } from './chain.ts';
-import { persistTrim, untilDurable, untilTrimsDurable } from './durable-results.ts';
+import {
+  checkCanBecomeDurable,
+  persistTrim,
+  untilDurable,
+  untilTrimsDurable,
+} from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { PositionReader } from './position-reader.ts';
@@ -33,6 +38,7 @@ export function* trimEntry(client: LogAccess, position: Position): Procedure<voi
 export function* trimBelow(client: LogAccess, position: Position): Procedure<void> {
   const { sequencer, capabilities } = client.memory;
   if (!capabilities.outlivesProcess) return yield* trimPrefix(client, position);
+  checkCanBecomeDurable(client);
   // For a log on disk, this also ensures that every position below the tail is decided.
   yield* untilDurable(client, client.tail());
   // Reject a prefix with changes of objects. Running threads have already applied those changes, but the

@@ -15,10 +15,12 @@ import type { Position, StreamId } from './log-entry.ts';
  */
 const [RECHECK_MS, RECHECK_MS_MAX] = [25, 250];
 /** A recheck wakes only the calls that have waited longest, so that its cost is bounded. */
-const RECHECKED_CALLS_MAX = 8;
+const RECHECKED_CALLS_MAX = 4;
 const INDEXED_STREAMS_MAX = 32;
 
 export interface WaitedLog {
+  /** Whether a call may also depend on something other than the log, such as the clock. */
+  readonly hasOtherConditions?: boolean;
   /** Returns the position below which the calls can read. Throws if they can read nothing more. */
   end(): Position;
   /** Runs before the loop waits for a notification. */
@@ -28,6 +30,7 @@ export interface WaitedLog {
 }
 
 interface Waiter {
+  readonly position: Position;
   readonly streams: StreamSet | undefined;
   readonly resolve: (position: Position) => void;
 }
@@ -70,7 +73,7 @@ export class WaitingCalls {
     if (position < this.#seen || signal?.aborted) return yieldToEventLoop().then(() => position);
     let unsubscribe = (): void => {};
     const seen = await new Promise<Position>((resolve) => {
-      const waiter = { streams, resolve };
+      const waiter = { position, streams, resolve };
       const wake = (): void => this.#wake(waiter);
       this.#waiters.add(waiter);
       for (const [stream, waiters] of this.#byStream)
@@ -162,7 +165,8 @@ export class WaitingCalls {
       let left = RECHECKED_CALLS_MAX;
       for (const waiter of this.#waiters) {
         if (left-- === 0) break;
-        this.#wake(waiter);
+        // A feed that has skipped entries wakes to advance its pin.
+        if (this.#log.hasOtherConditions || waiter.position < this.#seen) this.#wake(waiter);
       }
       this.#resume();
     });

@@ -117,7 +117,12 @@ export class Views {
     const sessions = (this.sessions = new Sessions(client, link.thread, follow));
     this.#references = new ReferenceReader(playback.loader);
     const thread = { client, link, openState, playback };
-    const log = { end: () => client.tail(), prepare: follow, wakeMask: () => playback.wakeMask };
+    const log = {
+      end: () => client.tail(),
+      prepare: follow,
+      wakeMask: () => playback.wakeMask,
+      hasOtherConditions: true,
+    };
     this.#waits = new WaitingCalls(client, log);
     this.#objectWaits = new WaitingCalls(client, log);
 

@@ -142,7 +142,7 @@ export class FileMaintainer implements Actor {
     this.#isInRound = true;
     const ended = (state: string | undefined): void => {
       this.#isInRound = false;
-      this.#schedule(this.#dormancy.isDormant(state) ? DORMANT_ROUND_MS : ROUND_MS);
+      this.#schedule(this.#dormancy.onRound(state) ? DORMANT_ROUND_MS : ROUND_MS);
     };
     this.#client.run(this.#tryRound(), { done: ended, failed: throwUnlessTangoError });
   }

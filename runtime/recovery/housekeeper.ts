@@ -40,7 +40,7 @@ const RESTORE_MS = 100;
 const CHECKPOINT_MS = 100;
 const WARM_MS = 50;
 /** The timer's interval while the log does not change. An append or an exit ends that state at once. */
-const DORMANT_MS = 500;
+const DORMANT_MS = 1000;
 /** Negative, to distinguish it from the log client's timers. */
 const TIMER_TICK = -1;
 
@@ -51,7 +51,9 @@ interface PeriodicTask {
   isRunning?: boolean;
   /** Set if the task was triggered while it was running. The next round then starts immediately. */
   isTriggered?: boolean;
-  dueMs?: number;
+  /** Whether the task runs at every tick while the log does not change, rather than every DORMANT_MS. */
+  readonly isAlwaysDue?: boolean;
+  startedMs?: number;
 }
 
 /** A periodic task that a backend adds. round() may make system calls, and runs outside a flight. */
@@ -126,6 +128,7 @@ export class Housekeeper implements Actor {
             {
               everyMs: Math.min(MONITOR_MS, backendTask.everyMs),
               round: () => this.#call(backendTask),
+              isAlwaysDue: true,
             },
           ]
         : []),
@@ -153,11 +156,13 @@ export class Housekeeper implements Actor {
     if (nowMs < this.#tickMs) return;
     this.#tickMs = Infinity;
     for (const task of this.#tasks) {
-      if (task.isRunning || nowMs < (task.dueMs ?? 0)) continue;
-      task.dueMs = nowMs + task.everyMs;
+      const everyMs = this.#dormancy.isDormant && !task.isAlwaysDue ? DORMANT_MS : task.everyMs;
+      if (task.isRunning || nowMs < (task.startedMs ?? -Infinity) + Math.max(everyMs, task.everyMs))
+        continue;
+      task.startedMs = nowMs;
       this.#run(task);
     }
-    this.#schedule(this.#dormancy.isDormant(this.#state()));
+    this.#schedule(this.#dormancy.onRound(this.#state()));
   }
 
   /** Called when threads have joined or exited. Runs the monitor immediately. */

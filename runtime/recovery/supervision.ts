@@ -5,12 +5,7 @@
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { ProjectionMap } from '../../actors/projection.ts';
 import { CAN_TERMINATE_THREADS } from '../../common/other-runtimes.ts';
-import {
-  clearInterval,
-  setInterval,
-  type Timer,
-  unrefDelay,
-} from '../../shared-memory/real-time.ts';
+import { clearTimeout, setTimeout, type Timer, unrefDelay } from '../../shared-memory/real-time.ts';
 import { actorStallDetector } from '../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
@@ -30,10 +25,10 @@ interface ActorThreads {
 }
 
 /**
- * The interval at which the owner checks the monitor's heartbeat. It is long, so that an idle log uses almost
- * no CPU time.
+ * The interval at which the owner checks the monitor's heartbeat, and the interval once it has missed one.
+ * The former is long, so that an idle log uses almost no CPU time.
  */
-const HEARTBEAT_POLL_MS = 500;
+const [HEARTBEAT_POLL_MS, MISSED_POLL_MS] = [1000, 500];
 /** How often the owner checks the progress of a repair. */
 const POLL_MS = 2;
 /** After this long the owner repairs the log itself, since the thread that died may be the monitor's. */
@@ -64,17 +59,23 @@ export class Supervision {
   watchMonitor(): void {
     const { threads, sizes } = this.#memory;
     const monitor = sizes.actorThreads - 1;
-    const stalls = actorStallDetector(threads);
-    this.#heartbeatTimer ??= setInterval(() => {
-      if (threads.state(monitor) !== ThreadState.ALIVE || threads.hasStandIn(monitor)) return;
-      if (stalls.poll(monitor, threads.incarnation(monitor)) === 'stalled')
-        void this.#system?.kill(monitor);
-    }, HEARTBEAT_POLL_MS).unref();
+    // The monitor's own timer wakes its thread.
+    const stalls = actorStallDetector(threads, false);
+    const poll = (): void => {
+      const isThread = threads.state(monitor) === ThreadState.ALIVE && !threads.hasStandIn(monitor);
+      const status = isThread ? stalls.poll(monitor, threads.incarnation(monitor)) : 'alive';
+      if (status === 'stalled') void this.#system?.kill(monitor);
+      this.#heartbeatTimer = setTimeout(
+        poll,
+        status === 'missed' ? MISSED_POLL_MS : HEARTBEAT_POLL_MS,
+      ).unref();
+    };
+    this.#heartbeatTimer ??= setTimeout(poll, HEARTBEAT_POLL_MS).unref();
   }
 
   end(): void {
     this.#ending.abort();
-    clearInterval(this.#heartbeatTimer);
+    clearTimeout(this.#heartbeatTimer);
   }
 
   /**

@@ -14,6 +14,12 @@ import type { RunningJobs } from './running-jobs.ts';
 import { chooseTake, stopChoosing, type TakeKind } from './thread-slots.ts';
 import { timedWait } from './timed-wait.ts';
 
+/**
+ * How often a due job checks whether the other jobs of this thread let it start. It must be well below
+ * ORDINARY_PHASE_MS_MIN in thread-slots.ts.
+ */
+const SLOT_POLL_MS = 25;
+
 export class JobWorkers<T> {
   readonly #context: JobsContext<T>;
   readonly #jobs: RunningJobs<T>;
@@ -93,8 +99,9 @@ export class JobWorkers<T> {
 
   /** Resolves when a job may be available. */
   #wait(signal: AbortSignal): Promise<void> {
-    const dueAt = this.#dueAt(false);
-    const isDone = (): boolean => this.#choose() !== undefined || this.#dueAt(false) < dueAt;
-    return timedWait(this.#context, isDone, dueAt, signal);
+    const firstDueAt = (): number => Math.min(this.#dueAt(false), this.#dueAt(true));
+    const [dueAt, now] = [firstDueAt(), Date.now()];
+    const isDone = (): boolean => this.#choose() !== undefined || firstDueAt() < dueAt;
+    return timedWait(this.#context, isDone, dueAt <= now ? now + SLOT_POLL_MS : dueAt, signal);
   }
 }

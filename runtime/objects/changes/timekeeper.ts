@@ -4,9 +4,15 @@
  * threads may set earlier deadlines.
  */
 
-import { performance, setTimeout } from '../../../shared-memory/real-time.ts';
+import {
+  clearTimeout,
+  performance,
+  setTimeout,
+  type Timer,
+} from '../../../shared-memory/real-time.ts';
 import type { ObjectTime, RunningTransaction, Sweepable } from '../base/object-time.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
+import { Dormancy } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import type { Transactions } from './transactions.ts';
 
@@ -15,6 +21,8 @@ import type { Transactions } from './transactions.ts';
  * notice that and take over, and must do so within the 100 ms that docs/guides/expiry.md promises.
  */
 const POLL_MS = 40;
+/** The interval while the log does not change. No thread is sweeping then, so one poll is enough. */
+const DORMANT_POLL_MS = 80;
 /**
  * A backlog is swept for at most this long at a time, so that timers and I/O run in between
  * (life-cycles.md#general-design-decisions).
@@ -42,9 +50,22 @@ export class Timekeeper implements ObjectTime {
   #watches = 0;
   /** Whether the timer is set or a poll is in progress. */
   #isPolling = false;
+  /** The timer, until it fires. */
+  #timer: Timer | undefined;
+  readonly #dormancy: Dormancy;
 
   constructor(context: TimeContext) {
     this.#context = context;
+    const listen = (onChange: () => void): boolean => {
+      context.client.arrivals.listen(onChange);
+      return true;
+    };
+    this.#dormancy = new Dormancy(listen, () => {
+      if (this.#timer === undefined) return;
+      clearTimeout(this.#timer);
+      this.#isPolling = false;
+      this.#schedulePoll(0);
+    });
   }
 
   get body(): RunningTransaction | undefined {
@@ -96,7 +117,8 @@ export class Timekeeper implements ObjectTime {
   #schedulePoll(ms: number): void {
     if (this.#isPolling || !this.#context.openState.isOpen) return;
     this.#isPolling = true;
-    setTimeout(async () => {
+    this.#timer = setTimeout(async () => {
+      this.#timer = undefined;
       // If the views cannot catch up, the next read reports the error.
       const pauseMs = await this.#poll().catch(() => FAILURE_PAUSE_MS);
       this.#isPolling = false;
@@ -119,7 +141,7 @@ export class Timekeeper implements ObjectTime {
         if (await this.#sweepUntil(swept, endMs)) return BACKLOG_PAUSE_MS;
       }
     }
-    return POLL_MS;
+    return this.#dormancy.onRound(this.#context.client.tail()) ? DORMANT_POLL_MS : POLL_MS;
   }
 
   /**

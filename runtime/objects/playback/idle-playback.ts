@@ -66,7 +66,7 @@ export class IdlePlayback {
 
   async #poll(): Promise<void> {
     const isBusy = this.#isFollowing || this.#views.isOpening || this.#pollsToSkip > 0;
-    const isDormant = this.#dormancy.isDormant(isBusy ? undefined : this.#client.tail());
+    const isDormant = this.#dormancy.onRound(isBusy ? undefined : this.#client.tail());
     this.#pollIn(isDormant ? DORMANT_POLL_MS : POLL_MS);
     if (this.#isFollowing || this.#views.isOpening || --this.#pollsToSkip > 0) return;
     this.#views.maintain();
