@@ -24,7 +24,7 @@ import {
   type FoundBatch,
   follows,
 } from './batch.ts';
-import type { ReadableFile } from './file-system.ts';
+import { bytesBeforeZeros, type ReadableFile } from './file-system.ts';
 import { HeaderMarks, Mark } from './header-marks.ts';
 import type { FileShape } from './segment-index.ts';
 import { SegmentList, type StartedSegment, withoutOriginals } from './segment-list.ts';
@@ -266,10 +266,11 @@ export class BatchCursor {
     if (this.#marks.load().get(Mark.DURABLE) > this.last.number) return true;
     if (this.#searchedAfter === this.last.number) return false;
     const rest = new Uint8Array(this.bytesLeft);
-    this.#file.read(rest, this.endOffset);
+    const zerosAt = bytesBeforeZeros(this.#file, this.endOffset, rest.length);
+    this.#file.read(rest.subarray(0, zerosAt), this.endOffset);
     const reader = new BatchReader(rest, this.#shape.id, this.#shape.backpointers);
     reader.fileOffset = this.endOffset + this.#displacement;
-    if (reader.provesDurable(0, this.last.number + 1)) return true;
+    if (reader.provesDurable(0, this.last.number + 1, zerosAt)) return true;
     this.#searchedAfter = this.last.number;
     return false;
   }

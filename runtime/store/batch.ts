@@ -196,11 +196,14 @@ export class BatchReader {
     return isMark && this.#words[at / WORD_BYTES] === checksum ? reservedMs : undefined;
   }
 
-  /** Returns true if a valid header at or after `at` proves that batch `number` has been durable. */
-  provesDurable(at: number, number: number): boolean {
+  /**
+   * Returns true if a valid header at or after `at` proves that batch `number` has been durable.
+   * @param zerosAt An offset from which the buffer holds only zeros.
+   */
+  provesDurable(at: number, number: number, zerosAt: number): boolean {
     const words = this.#words;
-    const end = (this.#bytes.length - BATCH_HEADER_BYTES) / WORD_BYTES;
-    // Most of the buffer holds zeros or old batches. Check the batch number first, which is cheap.
+    const end = Math.min(zerosAt, this.#bytes.length - BATCH_HEADER_BYTES) / WORD_BYTES;
+    // Most of the buffer holds old batches. Check the batch number first, which is cheap.
     for (let base = at / WORD_BYTES; base <= end; base += 2) {
       if (words[base + NUMBER + 1] === 0 && words[base + NUMBER] >>> 0 <= number) continue;
       const from = base * WORD_BYTES;

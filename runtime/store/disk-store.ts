@@ -46,7 +46,7 @@ import {
   type StoreFile,
 } from './store-file.ts';
 import { StoreRewriter } from './store-rewriter.ts';
-import { type StoreContents, StoreScanner } from './store-scanner.ts';
+import { NO_CONTENTS, type StoreContents, StoreScanner } from './store-scanner.ts';
 import { grownSizes, ID_END, limitOf, type StoreShape, shapeOf } from './store-shape.ts';
 import { openWindow } from './window.ts';
 
@@ -162,7 +162,8 @@ export class DiskStore {
     const startedMs = performance.now();
     try {
       const store = this.#store ?? this.#createTemporary(shapeOf(options, randomInt(ID_END)));
-      const found = shared ?? new StoreScanner(store.file, STORE_NAME, store.shape).scan();
+      const known = this.#isTemporary ? NO_CONTENTS : shared;
+      const found = known ?? new StoreScanner(store.file, STORE_NAME, store.shape).scan();
       const { end, cutBytes, recordBytes } = found;
       if (shared === undefined) checkFits(recordBytes, store.shape, options);
       this.#contents = found;

@@ -5,6 +5,10 @@
 import { constants } from 'node:os';
 import type { Ownership } from './file-ownership.ts';
 
+const PAGE_BYTES = 4096;
+/** The buffers of bytesBeforeZeros(). They are small enough to stay in the processor's cache. */
+const [ZEROS, PIECE] = [Buffer.alloc(128 * 1024), Buffer.alloc(128 * 1024)];
+
 export interface OpenFile {
   size(): number;
   /**
@@ -51,6 +55,22 @@ export function isFull({ code = '', errno }: NodeJS.ErrnoException): boolean {
 /** Returns true if a sync failed. The contents of the disk are unknown after that. */
 export function isFailedSync(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).syscall === 'fdatasync';
+}
+
+/**
+ * Returns the length of a range of the file without its trailing zeros, rounded up to PAGE_BYTES. Most of a
+ * small store is zeros, which a native comparison skips faster than a search for batch headers.
+ */
+export function bytesBeforeZeros(file: ReadableFile, fileOffset: number, bytes: number): number {
+  for (let end = bytes; end > 0; end -= ZEROS.length) {
+    const start = Math.max(0, end - ZEROS.length);
+    const count = file.read(PIECE.subarray(0, end - start), fileOffset + start);
+    if (PIECE.compare(ZEROS, 0, count, 0, count) === 0) continue;
+    let page = count - 1 - ((count - 1) % PAGE_BYTES);
+    while (PIECE.compare(ZEROS, page, count, page, count) === 0) page -= PAGE_BYTES;
+    return start + Math.min(count, page + PAGE_BYTES);
+  }
+  return 0;
 }
 
 export function writeFully(file: OpenFile, bytes: Uint8Array, at: number): void {

@@ -22,7 +22,7 @@ import {
   follows,
   type RecordVisitor,
 } from './batch.ts';
-import { type OpenFile, writeFully } from './file-system.ts';
+import { bytesBeforeZeros, type OpenFile, writeFully } from './file-system.ts';
 import { HeaderMarks, Mark } from './header-marks.ts';
 import {
   copiesIn,
@@ -50,6 +50,16 @@ export interface StoreContents {
   readonly mayHaveTrims: boolean;
 }
 
+/** The contents of a store that has no batch yet. */
+export const NO_CONTENTS: StoreContents = {
+  end: EMPTY,
+  threads: 0,
+  window: 0,
+  cutBytes: 0,
+  recordBytes: [],
+  mayHaveTrims: false,
+};
+
 export interface StoreVisitor extends RecordVisitor {
   /**
    * Called once, before any record. Every position below `trimMark` is trimmed, but the visitor may still
@@ -70,6 +80,8 @@ export class StoreScanner {
   readonly #shape: StoreShape;
   readonly #bytes: Uint8Array;
   readonly #batches: BatchReader;
+  /** The offset from which #bytes holds only zeros. */
+  #zerosAt = 0;
 
   /** @param name The file name to use in error messages. */
   constructor(file: OpenFile, name: string, shape: StoreShape) {
@@ -116,9 +128,7 @@ export class StoreScanner {
       throw this.#damaged(this.#fileOffsetOf(segments[0], 0));
     }
     if (visitor !== undefined) this.#deliver(segments, trimMark, visitor);
-    if (last === undefined) {
-      return { end: EMPTY, threads: 0, window: 0, cutBytes, recordBytes: [], mayHaveTrims: false };
-    }
+    if (last === undefined) return { ...NO_CONTENTS, cutBytes };
     const { end, ...contents } = contentsOf(
       this.#shape,
       segments,
@@ -144,7 +154,7 @@ export class StoreScanner {
     before?: LastBatch,
     visit?: (at: number, batch: FoundBatch) => void,
   ): LastBatch {
-    this.#load(segment.index, this.#bytes.length, segment.displacement);
+    this.#load(segment.index, segment.displacement);
     let last = before;
     for (let at = 0; ; ) {
       const batch = this.#batches.verifiedAt(at);
@@ -165,7 +175,7 @@ export class StoreScanner {
     const known = new Set(begun.map(({ index }) => index));
     for (let index = 0; index < count; index++) {
       if (known.has(index)) continue;
-      this.#load(index, this.#bytes.length);
+      this.#load(index);
       cut ||= this.#tornAt(0, last);
     }
     return cut;
@@ -187,7 +197,7 @@ export class StoreScanner {
     for (const { index } of [...originals, ...trimmed]) {
       if (index > lowest) continue;
       lowest = index;
-      this.#load(index, this.#bytes.length);
+      this.#load(index);
       this.#tornAt(0, last);
     }
   }
@@ -195,7 +205,8 @@ export class StoreScanner {
   /** Returns the size of a torn batch at `from`, or 0. Throws ERR_CORRUPT if a later header follows. */
   #tornAt(from: number, last: LastBatch | undefined): number {
     const after = last?.batch ?? EMPTY;
-    if (this.#batches.provesDurable(from, after.number + 1)) throw this.#damagedAfter(last);
+    if (this.#batches.provesDurable(from, after.number + 1, this.#zerosAt))
+      throw this.#damagedAfter(last);
     return this.#batches.tornBytesAt(from, after);
   }
 
@@ -215,9 +226,12 @@ export class StoreScanner {
     return segmentOffset(index, this.#shape.segmentBytes) + at;
   }
 
-  #load(index: number, bytes: number, displacement = 0): void {
+  #load(index: number, displacement = 0): void {
     const fileOffset = segmentOffset(index, this.#shape.segmentBytes);
     this.#batches.fileOffset = fileOffset + displacement;
+    const bytes = bytesBeforeZeros(this.#file, fileOffset, this.#bytes.length);
+    this.#bytes.fill(0, bytes, this.#zerosAt);
+    this.#zerosAt = bytes;
     this.#file.read(this.#bytes.subarray(0, bytes), fileOffset);
   }
 }
