@@ -192,8 +192,13 @@ export function segmentsIn(file: ReadableFile, segmentBytes: number): number {
 }
 
 /** Preallocates by writing zeros, so a full disk is detected early and later syncs write no metadata. */
-export function writeZeros(file: OpenFile, fileOffset: number, bytes: number): void {
-  const blank = new Uint8Array(Math.min(SLICE_BYTES, bytes));
+export function writeZeros(
+  file: OpenFile,
+  fileOffset: number,
+  bytes: number,
+  sliceBytes = SLICE_BYTES,
+): void {
+  const blank = new Uint8Array(Math.min(sliceBytes, bytes));
   for (let done = 0; done < bytes; done += blank.length) {
     writeFully(file, blank.subarray(0, bytes - done), fileOffset + done);
   }

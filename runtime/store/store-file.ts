@@ -7,6 +7,11 @@ import { encodeShape, readHeader, SHAPE_BYTES, type StoreShape } from './store-s
 
 export const STORE_NAME = 'log';
 export const NEW_NAME = 'log.new';
+/**
+ * The size of the writes that fill a new store. Small writes would be a third of the CPU time in the
+ * benchmark of a further open, change and close. Writes of a whole segment would make later syncs slower.
+ */
+const NEW_SLICE_BYTES = 256 * 1024;
 
 export interface StoreFile {
   readonly file: OpenFile;
@@ -34,7 +39,7 @@ export function createTemporaryStore(
   const file = folder.create(NEW_NAME, ownership);
   return cleanUpOnError(file, folder, () => {
     writeFully(file, encodeShape(shape), 0);
-    writeZeros(file, SHAPE_BYTES, SEGMENTS_MIN * shape.segmentBytes);
+    writeZeros(file, SHAPE_BYTES, SEGMENTS_MIN * shape.segmentBytes, NEW_SLICE_BYTES);
     file.sync();
     return { file, shape };
   });
