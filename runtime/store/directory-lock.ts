@@ -14,6 +14,7 @@
 
 import {
   closeSync,
+  fstatSync,
   ftruncateSync,
   lstatSync,
   openSync,
@@ -22,9 +23,10 @@ import {
   rmdirSync,
   rmSync,
   statSync,
+  unlinkSync,
   writeSync,
 } from 'node:fs';
-import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { basename, join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
@@ -140,8 +142,7 @@ export class DirectoryLock {
       // Windows cannot rename a file over an open file.
       await replaced?.release();
       // Without the lock file, another process may be creating a store as well.
-      if (this.store === undefined || !(await this.#hasLockFile()))
-        throw lockedError({}, this.directory);
+      if (this.store === undefined || !this.#hasLockFile()) throw lockedError({}, this.directory);
     }
     if (!isExclusive && this.store.isFirst) await this.store.forbidJoining();
     return this.store.identity;
@@ -166,9 +167,9 @@ export class DirectoryLock {
     await this.#releaseLockFile();
   }
 
-  async #hasLockFile(file = this.#lockFile): Promise<boolean> {
+  #hasLockFile(file = this.#lockFile): boolean {
     const path = join(this.directory, LOCK_NAME);
-    return file !== undefined && isSameFile(path, await file.stat({ bigint: true }));
+    return file !== undefined && isSameFile(path, fstatSync(file.fd, { bigint: true }));
   }
 
   async #releaseLockFile(): Promise<void> {
@@ -177,7 +178,7 @@ export class DirectoryLock {
     if (file === undefined) return;
     try {
       // Delete the file BEFORE unlocking it. Afterwards it may belong to another holder.
-      if (await this.#hasLockFile(file)) await unlink(join(this.directory, LOCK_NAME));
+      if (this.#hasLockFile(file)) unlinkSync(join(this.directory, LOCK_NAME));
     } catch {
       // A leftover lock file is harmless: the next holder reuses it.
     }
@@ -215,7 +216,7 @@ async function acquire(
     }
     hasLock = true;
     // The previous holder may have deleted the file after this thread opened it.
-    if (!isSameFile(path, await file.stat({ bigint: true })))
+    if (!isSameFile(path, fstatSync(file.fd, { bigint: true })))
       throw new Error('the lock was released concurrently');
     lock.store = await StoreLock.take(directory, STORE_NAME, use);
     lock.setUse(use);

@@ -9,9 +9,9 @@ import { busyHolderOf, type DirectoryUse, frozenOpenerError } from './directory-
 import { type DirectoryLock, lockDirectory, noSpaceError } from './directory-lock.ts';
 import { DiskFolder, makeFolder } from './disk-folder.ts';
 import { isFull } from './file-system.ts';
-import { loadLocks } from './lock-addon.ts';
 import { succeeds } from './side-files.ts';
 import { NEW_NAME, STORE_NAME } from './store-file.ts';
+import { addon } from './system-lock.ts';
 
 export interface StoreDirectory {
   readonly path: string;
@@ -29,7 +29,7 @@ export async function acquireDirectory(
   use: DirectoryUse,
 ): Promise<StoreDirectory> {
   const path = resolve(directory);
-  loadLocks();
+  addon();
   try {
     makeFolder(path);
     const lock = await lockDirectory(path, use);

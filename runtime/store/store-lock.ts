@@ -10,7 +10,7 @@
  *                         lock on it (processes/store-member.ts). macOS has no such lock
  *   the roster            process-roster.ts
  */
-import { statSync } from 'node:fs';
+import { fstatSync, statSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -93,7 +93,7 @@ export class StoreLock {
     const file = await openIfExists(path, 'r+');
     if (file === undefined) return undefined;
     try {
-      const { dev, ino } = await file.stat({ bigint: true });
+      const { dev, ino } = fstatSync(file.fd, { bigint: true });
       const lock = new StoreLock(directory, file, { dev, ino });
       await lock.#acquire(use);
       if (!isSameFile(path, lock.identity)) throw new Error('the store was replaced concurrently');
