@@ -14,6 +14,11 @@ import type { TrialPlan } from './trial-plan.ts';
  * the code, and the time of a call is stable. A store that is too slow for that hardly depends on V8.
  */
 const WARM_UP = { operations: 20_000, roundMs: 300, rounds: 10 } as const;
+/**
+ * The default warm-up of the clients together with the extra client. Two busy threads leave V8's compiler
+ * little time on two cores: the row "queue: push and take" of `tangolog bench objects` needs this long.
+ */
+const JOINT_WARM_UP_MS = 2000;
 /** The cold metrics cover this first part of a warm-up of fixed duration. */
 const COLD_MS_MAX = 2000;
 /** With a target rate, a paced load of this length lets the background work of the warm-up finish. */
@@ -69,7 +74,14 @@ export class ClientGroup {
     if (this.#trial.rate) await this.#run((index) => this.#requestOf(index, SETTLE_MS));
     if (!extraClientRate) return;
     this.#extra = await this.#start(clients);
-    this.#addCounts([await this.#extra.load({ ms: warmUpMs ?? WARM_UP.roundMs, window: 1 })]);
+    // The other clients run too. Otherwise, they would begin the measurement with all of the extra client's
+    // changes to play, and with cold code for playing them.
+    const ms = warmUpMs ?? JOINT_WARM_UP_MS;
+    const [extra] = await Promise.all([
+      this.#extra.load({ ms, window: 1 }),
+      this.#run((index) => this.#requestOf(index, ms)),
+    ]);
+    this.#addCounts([extra]);
   }
 
   async measure(during: (load: Omit<RunningLoad, 'tango'>) => Promise<unknown>) {
