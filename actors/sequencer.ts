@@ -104,7 +104,9 @@ export class SequencerHandler {
       earlier[j] = record < 0 ? -1 : memory.streamPosition(record, j);
     }
     if (record < 0) earlier[0] = memory.initialBackpointer();
-    linkIntoStream(words, at, { stream, position: memory.tail(), earlier });
+    // The argument has the same fields as in grantNext(), because a second shape would deoptimize appends.
+    const link = { stream, position: memory.tail(), earlier, first: 0, k: earlier.length };
+    linkIntoStream(words, at, link);
   }
 
   #lock(): boolean {

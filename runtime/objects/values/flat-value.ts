@@ -52,14 +52,14 @@ export function encodeFlat(values: readonly unknown[], bytes: Buffer, at: number
         at = bytes.writeDoubleLE(value, at + 1);
       } else if (value >= 0 && value <= SMALL_INTEGER_MAX) bytes[at++] = SMALL_INTEGER | value;
       else {
+        // Both sizes run the same code, so that V8 does not deoptimize it when a counter outgrows 16 bits.
         const isShort = value === (value << 16) >> 16;
-        bytes[at++] = isShort ? SHORT_INTEGER : INTEGER;
-        bytes[at++] = value;
-        bytes[at++] = value >> 8;
-        if (!isShort) {
-          bytes[at++] = value >> 16;
-          bytes[at++] = value >> 24;
-        }
+        bytes[at] = isShort ? SHORT_INTEGER : INTEGER;
+        bytes[at + 1] = value;
+        bytes[at + 2] = value >> 8;
+        bytes[at + 3] = value >> 16;
+        bytes[at + 4] = value >> 24;
+        at += isShort ? 3 : 5;
       }
     } else if (typeof value === 'boolean') bytes[at++] = value ? TRUE : FALSE;
     else if (value === null) bytes[at++] = NULL;
@@ -85,12 +85,12 @@ export function decodeFlat(bytes: Buffer, start: number, end: number): unknown[]
       if (at + characters > end) return undefined;
       values[i] = decodeLatin1(bytes, at, characters);
       at += characters;
-    } else if (head === SHORT_INTEGER) {
-      values[i] = ((bytes[at] | (bytes[at + 1] << 8)) << 16) >> 16;
-      at += 2;
-    } else if (head === INTEGER) {
-      values[i] = bytes[at] | (bytes[at + 1] << 8) | (bytes[at + 2] << 16) | (bytes[at + 3] << 24);
-      at += 4;
+    } else if (head >= SHORT_INTEGER && head <= INTEGER) {
+      // Both sizes run the same code, as in encodeFlat(). Shifting in from the top extends the sign.
+      const size = head === INTEGER ? 4 : 2;
+      let bits = 0;
+      for (let j = 0; j < size; j++) bits = (bits >>> 8) | (bytes[at++] << 24);
+      values[i] = bits >> (32 - 8 * size);
     } else if (head === DOUBLE && at + 8 <= end) {
       values[i] = bytes.readDoubleLE(at);
       at += 8;
