@@ -13,8 +13,8 @@ const POLLS_PER_SESSION = 20;
 const SESSION_BEAT_MS_MAX = 500;
 /**
  * An actor thread has stalled after this many polls without a new heartbeat. MISSED_POLLS_AT_START_MAX
- * applies instead until the detector first sees the heartbeat change, because a busy machine can take seconds
- * to start a thread.
+ * applies instead to a thread that has not begun to serve when it is first polled, because a busy machine can
+ * take seconds to start a thread.
  */
 const MISSED_POLLS_MAX = 6;
 const MISSED_POLLS_AT_START_MAX = 60;
@@ -31,7 +31,7 @@ type Beats = (thread: ThreadIndex) => number;
  * Returns how many polls may see an unchanged heartbeat. `isFirst` is true for the first heartbeat value that
  * the detector sees for a thread.
  */
-type MissLimit = (beats: number, isFirst: boolean) => number;
+type MissLimit = (beats: number, isFirst: boolean, thread: ThreadIndex) => number;
 
 export class StallDetector {
   readonly #beatsOf: Beats;
@@ -52,7 +52,11 @@ export class StallDetector {
     const seen = this.#seen.get(thread);
     const isKnown = seen?.incarnation === incarnation;
     if (isKnown && seen.beats === beats) return --seen.pollsLeft === 0 ? 'stalled' : 'missed';
-    this.#seen.set(thread, { incarnation, beats, pollsLeft: this.#missLimit(beats, !isKnown) });
+    this.#seen.set(thread, {
+      incarnation,
+      beats,
+      pollsLeft: this.#missLimit(beats, !isKnown, thread),
+    });
     return 'alive';
   }
 
@@ -73,8 +77,8 @@ export function actorStallDetector(threads: ThreadTable, wakes = true): StallDet
     if (wakes) threads.wake(thread);
     return beats;
   };
-  return new StallDetector(beatsOf, (_beats, isFirst) =>
-    isFirst ? MISSED_POLLS_AT_START_MAX : MISSED_POLLS_MAX,
+  return new StallDetector(beatsOf, (_beats, isFirst, thread) =>
+    isFirst && !threads.isServing(thread) ? MISSED_POLLS_AT_START_MAX : MISSED_POLLS_MAX,
   );
 }
 
