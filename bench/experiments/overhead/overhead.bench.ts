@@ -33,14 +33,14 @@ const THREADS = 2;
 
 const parameters = {
   /** The number of processes per store for the cost of starting. */
-  starts: { quick: 1, default: 3, full: 7 },
+  starts: { quick: 1, default: 3, full: 5 },
   /** The number of times that a running process opens, changes and closes a store. */
-  cycles: { quick: 1, full: 20 },
+  cycles: { quick: 1, full: 10 },
   /** An idle process is measured once, for `idleMs`, beginning `settleMs` after its last call. */
-  settleMs: { quick: 1, default: 1000, full: 2000 },
+  settleMs: { quick: 1, default: 500, full: 2000 },
   idleMs: { quick: 30, default: 1000, full: 3000 },
   waitingCalls: { quick: 10, full: 5000 },
-  warmUpRequests: { quick: 10, full: 20_000 },
+  warmUpRequests: { quick: 10, default: 5000, full: 20_000 },
   /** The duration of the paced requests, of the new threads' transactions, and of a loop with its warm-up. */
   loadMs: { quick: 20, default: 1000, full: 2000 },
   /** The duration of a trial on the mailbox link. */
@@ -120,7 +120,8 @@ function serving({ warmUpRequests: warmUp, loadMs: ms, repeats }: Sizes): Compar
     results: [{ name: 'request', unit: 'ns', metric: 'ns' }],
     parameters: { files },
     parent,
-    repeats,
+    // On a disk, the syncs of one warm-up can take ten seconds.
+    repeats: files === 'disk' ? 1 : repeats,
     ...besideSqlite(['disk'], (subject) => run(subject, { kind: 'requests', ...load })),
   }));
 }
