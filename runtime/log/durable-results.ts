@@ -22,7 +22,7 @@ const POLL_MS = 1;
 /** The pause before a retry after the journal's thread has died, while its replacement starts. */
 const JOURNAL_RESTART_MS = 5;
 /**
- * An async caller syncs the file in its own thread ("inline") only if the last sync took less than this.
+ * An async caller syncs the file in its own thread ("inline") only while syncs take less than this.
  * Otherwise it leaves the sync to the journal, so as not to block the event loop.
  */
 const INLINE_SYNC_MS_MAX = 1;
