@@ -14,8 +14,9 @@
  * For the gain, see `tangolog bench plain-loops`, row "setSync".
  *
  * Three shortcuts gain a fifth together, in the rows "setSync" and "transaction", so measure them together:
- * a blocking change bypasses the queue (Outbox.trySend()), lists of one element avoid push() (transaction.ts,
- * record.ts, playback.ts), and short entries are written without subarrays (record-writer.ts).
+ * a blocking change bypasses the queue (Outbox.trySend() and trySendUpdate()), lists of one element avoid
+ * push() (transaction.ts, record.ts, playback.ts), and short entries are written without subarrays
+ * (record-writer.ts).
  */
 
 import { APPENDED_BYTES, APPENDS } from '../../../actors/thread-counters.ts';
@@ -25,8 +26,9 @@ import type { Compaction } from '../checkpoints/compaction.ts';
 import type { DataQuota } from '../checkpoints/data-quota.ts';
 import type { Priority } from '../playback/priority.ts';
 import type { ThreadBasics } from '../playback/thread-context.ts';
-import type { Position } from '../records/log.ts';
-import { encodeBatch } from '../records/record-writer.ts';
+import type { Position, StreamId } from '../records/log.ts';
+import { streamOf, type Update } from '../records/record.ts';
+import { encodeBatch, encodeUpdate } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { ChangeBatch } from './change-queue.ts';
 
@@ -99,8 +101,19 @@ export class FastPath {
   append(batch: ChangeBatch, number: number, onlyAt?: Position): Position {
     const { records, streams, bytes } = batch;
     if (batch.isLarge || bytes > this.#bytesMax) return DECLINED;
+    const payload = encodeBatch(this.#context.client.incarnation, number, records, bytes);
+    return this.#append(payload, streams, onlyAt);
+  }
+
+  /** Like append(), for an entry of `bytes` bytes with one update. */
+  appendUpdate(update: Update, bytes: number, number: number, onlyAt?: Position): Position {
+    if (bytes > this.#bytesMax) return DECLINED;
+    const payload = encodeUpdate(this.#context.client.incarnation, number, update, bytes);
+    return this.#append(payload, [streamOf(update.object)], onlyAt);
+  }
+
+  #append(payload: Uint8Array, streams: StreamId[], onlyAt: Position | undefined): Position {
     const { client, priority } = this.#context;
-    const payload = encodeBatch(client.incarnation, number, records, bytes);
     // The lane declines if a notice has arrived since tryOpen(), for example because the session has ended.
     const guard = { notices: this.#notices, onlyAt };
     const position = client.fastAppender.tryAppend(payload, streams, EntryKind.OBJECTS, guard);

@@ -27,7 +27,14 @@ import {
 } from '../records/change-errors.ts';
 import type { LoadedBatch } from '../records/entry-loader.ts';
 import { Deferred, isDiskFullError, type Position } from '../records/log.ts';
-import { type Large, type ObjectRecord, type RecordBatch, recordBytes } from '../records/record.ts';
+import {
+  BATCH_HEADER_BYTES,
+  type Large,
+  type ObjectRecord,
+  type RecordBatch,
+  recordBytes,
+  type Update,
+} from '../records/record.ts';
 import { encodeBatch } from '../records/record-writer.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import {
@@ -42,7 +49,7 @@ export interface OutboxContext
   extends Pick<ThreadContext, 'client' | 'holds' | 'playback' | 'priority'> {
   readonly quota: Pick<DataQuota, 'isNear' | 'rejectionsOf'>;
   readonly session: Pick<OwnSession, 'term' | 'losses' | 'isOver' | 'refusal'>;
-  readonly fastPath: Pick<FastPath, 'tryOpen' | 'append'>;
+  readonly fastPath: Pick<FastPath, 'tryOpen' | 'append' | 'appendUpdate'>;
 }
 
 /** An entry of this thread, from just before its append until its changes have been completed. */
@@ -127,6 +134,24 @@ export class Outbox {
    */
   trySend(change: Change, onlyAt?: Position): boolean {
     return this.#tryFastPath(this.#queue.batchOf(change), onlyAt);
+  }
+
+  /**
+   * Like trySend(), for an update whose outcome is not needed, so that it needs no batch and no hold. Other
+   * kinds of records never run this code, and therefore cannot make V8 deoptimize it.
+   */
+  trySendUpdate(update: Update, generation: number, onlyAt?: Position): boolean {
+    const { client, fastPath, playback, session } = this.#context;
+    if (generation < session.losses) return false;
+    const bytes = BATCH_HEADER_BYTES + 1 + update.end - update.head;
+    const number = ++this.#lastNumber;
+    const position = fastPath.appendUpdate(update, bytes, number, onlyAt);
+    if (position === DECLINED) {
+      this.#lastNumber--;
+      return false;
+    }
+    playback.tryPlayOwn({ writer: client.incarnation, number, records: [update], bytes }, position);
+    return true;
   }
 
   /** Like trySend(), for several changes. */

@@ -23,7 +23,7 @@ import {
 import { recordBytes, type Update } from '../records/record.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
 import type { CallQueue } from './call-queue.ts';
-import type { ChangeCompletion, Outcome } from './change-queue.ts';
+import type { Outcome } from './change-queue.ts';
 import type { FastPath } from './fast-path.ts';
 import type { Outbox } from './outbox.ts';
 
@@ -62,7 +62,6 @@ export interface PlainChange {
  * for space (protocol.md#limit), which must not delay their results.
  */
 const SHARED_BYTES_MAX = 4096;
-const IGNORED: ChangeCompletion = { done: () => {}, failed: () => {} };
 
 export class PlainChanges {
   /** False if all calls of this thread are known to have taken effect. Most reads check only this flag. */
@@ -143,12 +142,20 @@ export class PlainChanges {
       if (calls.first !== undefined) this.drain();
     }
     if (this.#seemsNoOp(change, generation)) return this.#changeUnlessNoOpSync(change, generation);
-    const bytes = recordBytes(record);
     // A change without a result is complete as soon as the fast path has accepted it.
     const pendingResult = asksOutcome ? new Deferred<Outcome>() : undefined;
-    const completion = pendingResult ?? IGNORED;
     const isSent =
-      isFast && outbox.trySend({ record, bytes, asksOutcome, completion, index: 0, generation });
+      isFast &&
+      (pendingResult === undefined
+        ? outbox.trySendUpdate(record, generation)
+        : outbox.trySend({
+            record,
+            bytes: recordBytes(record),
+            asksOutcome,
+            completion: pendingResult,
+            index: 0,
+            generation,
+          }));
     if (isSent && (pendingResult === undefined || pendingResult.isSettled())) {
       if (change.durableResults !== undefined) openState.runSync(link.blockUntilDurable);
       return pendingResult && resultOf(pendingResult.take());

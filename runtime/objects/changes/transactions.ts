@@ -10,7 +10,7 @@ import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.t
 import type { Holds } from '../playback/holds.ts';
 import { ANY_STREAM, type Priority } from '../playback/priority.ts';
 import { Deferred, type Durability, publish, RESERVED_MS_MAX } from '../records/log.ts';
-import { type ObjectId, streamOf } from '../records/record.ts';
+import { type Commit, type ObjectId, streamOf } from '../records/record.ts';
 import { ANY_GENERATION } from '../sessions/own-session.ts';
 import { decodeKey } from '../values/object-key.ts';
 import { Attempt, callOf, saveAsyncContext, type TransactionCall, whenDurable } from './attempt.ts';
@@ -229,7 +229,7 @@ export class Transactions {
    * For the gain, see `tangolog bench plain-loops`, row "transaction".
    */
   #tryInCall<T>(call: TransactionCall<T>): Attempt<T> | undefined {
-    const { client, link, openState, playback, fastPath, outbox, calls } = this.#context;
+    const { client, link, openState, playback, fastPath, calls } = this.#context;
     const { checked, generation } = call;
     if (checked.stale || checked.signal?.aborted) return undefined;
     if (client.sharedStore?.trySync() === false) return undefined;
@@ -243,10 +243,8 @@ export class Transactions {
     const attempt = this.#runBody(call, false);
     const { record } = attempt;
     if (record === undefined) return attempt;
-    const { snapshot } = record;
-    const isAtTail = client.memory.sequencer.isTail(snapshot);
-    if (isAtTail && outbox.trySend(attempt.changeAtSnapshot(record, generation), snapshot))
-      return attempt;
+    const isAtTail = client.memory.sequencer.isTail(record.snapshot);
+    if (isAtTail && this.#tryCommit(attempt, record, generation)) return attempt;
     if (!openState.isOpen) {
       // The log was closed while the function ran.
       attempt.failed(openState.closedError());
@@ -255,6 +253,17 @@ export class Transactions {
     this.#append(attempt, generation);
     link.kick();
     return attempt;
+  }
+
+  /** Commits an attempt at the position of its snapshot, or returns false. See Attempt.changeAtSnapshot(). */
+  #tryCommit(attempt: Attempt<unknown>, record: Commit, generation: number): boolean {
+    const { outbox } = this.#context;
+    const { snapshot, updates } = record;
+    if (updates.length !== 1)
+      return outbox.trySend(attempt.changeAtSnapshot(record, generation), snapshot);
+    const isSent = outbox.trySendUpdate(updates[0], generation, snapshot);
+    if (isSent) attempt.done(undefined);
+    return isSent;
   }
 
   /** Blocks until #commit() has ended. Returns the transaction's result or throws its error. */

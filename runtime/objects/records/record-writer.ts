@@ -93,14 +93,17 @@ class Output {
   copy(from: Uint8Array, start: number, end: number): void {
     const length = end - start;
     if (this.at + length > this.limit) this.reallocate(length);
+    if (isShortUpdate(from, length)) return this.copyWords(start, length);
+    this.bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, length), this.at);
+    this.at += length;
+  }
+
+  /** Copies from `updates`, in whole words. Both buffers have spare bytes after their limits. */
+  copyWords(start: number, length: number): void {
     const { fields, at } = this;
-    this.at = at + length;
-    if (length > LOOP_COPY_BYTES_MAX || from !== updates.bytes) {
-      return this.bytes.set(new Uint8Array(from.buffer, from.byteOffset + start, length), at);
-    }
-    // Copy whole words. Both buffers have spare bytes after the end.
     const source = updates.fields;
     for (let i = 0; i < length; i += 4) fields.setInt32(at + i, source.getInt32(start + i));
+    this.at = at + length;
   }
 }
 
@@ -181,16 +184,8 @@ export function encodeBatch(
   size = 0,
 ): Uint8Array {
   const to = entry;
-  if (size > to.limit || (to.limit > RETAINED_BYTES_MAX && 2 * size <= RETAINED_BYTES_MAX))
-    to.reallocate(size, 0);
-  const { fields } = to;
-  to.bytes[0] = RECORD_VERSION;
-  fields.setUint32(1, writer, true);
-  fields.setUint32(5, number, true);
-  fields.setUint32(9, number / TWO_TO_32, true);
   const count = records.length;
-  fields.setUint16(13, count, true);
-  to.at = BATCH_HEADER_BYTES;
+  beginEntry(writer, number, count, size);
   for (let i = 0; i < count; ) {
     const record = records[i++];
     if (record.kind !== UPDATE) {
@@ -207,8 +202,22 @@ export function encodeBatch(
     to.bytes[to.at++] = UPDATE;
     to.copy(record.bytes, record.head, end);
   }
-  const { bytes, at } = to;
-  return at <= VIEW_BYTES_MAX ? (to.views[at] ??= bytes.subarray(0, at)) : bytes.subarray(0, at);
+  return endEntry();
+}
+
+/** Like encodeBatch(), for an entry with one update. `size` is the payload's length. */
+export function encodeUpdate(
+  writer: number,
+  number: number,
+  update: Update,
+  size: number,
+): Uint8Array {
+  const { bytes, head, end } = update;
+  beginEntry(writer, number, 1, size);
+  entry.bytes[entry.at++] = UPDATE;
+  if (isShortUpdate(bytes, end - head)) entry.copyWords(head, end - head);
+  else entry.copy(bytes, head, end);
+  return endEntry();
 }
 
 /** Encodes a single record, to be split into parts. The caller owns the returned bytes. */
@@ -216,6 +225,29 @@ export function encodeRecord(record: BatchRecord): Uint8Array {
   const batch = encodeBatch(0, 0, [record], BATCH_HEADER_BYTES + recordBytes(record));
   entry.reallocate(0, 0);
   return batch.subarray(BATCH_HEADER_BYTES);
+}
+
+function beginEntry(writer: number, number: number, count: number, size: number): void {
+  const to = entry;
+  if (size > to.limit || (to.limit > RETAINED_BYTES_MAX && 2 * size <= RETAINED_BYTES_MAX))
+    to.reallocate(size, 0);
+  const { fields } = to;
+  to.bytes[0] = RECORD_VERSION;
+  fields.setUint32(1, writer, true);
+  fields.setUint32(5, number, true);
+  fields.setUint32(9, number / TWO_TO_32, true);
+  fields.setUint16(13, count, true);
+  to.at = BATCH_HEADER_BYTES;
+}
+
+function endEntry(): Uint8Array {
+  const to = entry;
+  const { bytes, at } = to;
+  return at <= VIEW_BYTES_MAX ? (to.views[at] ??= bytes.subarray(0, at)) : bytes.subarray(0, at);
+}
+
+function isShortUpdate(bytes: Uint8Array, length: number): boolean {
+  return length <= LOOP_COPY_BYTES_MAX && bytes === updates.bytes;
 }
 
 function putCommit({ snapshot, reads, updates: all }: Commit): void {

@@ -222,7 +222,10 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a fast-path change ignores the loss of its session',
     file: OUTBOX,
-    edits: [['generation < session.losses', 'false']],
+    edits: [
+      ['batch.generation < session.losses', 'false'],
+      ['if (generation < session.losses)', 'if (false)'],
+    ],
     seenBy: [EXPIRED, 'finds out after a death'],
   },
   {
