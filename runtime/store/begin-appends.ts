@@ -19,7 +19,7 @@ export interface OpenedStore {
 /**
  * Syncs the recovered state, upgrades the format, and enables grants. Call it AFTER fillFrom(). If it
  * throws, it can be repeated with the file's contents at that time.
- * @param now If given, the duration of a sync is recorded, which shows whether the disk is slow.
+ * @param now If given, the shorter of two syncs is recorded, which shows whether the disk is slow.
  */
 export function beginAppends(
   { file, shape }: StoreFile,
@@ -34,10 +34,12 @@ export function beginAppends(
   const writer = new SegmentWriter(file, shape, contents.end);
   const startedMs = now?.() ?? 0;
   writeOpened(writer, { ...contents, window: junk }, first);
-  if (now !== undefined) memory.journalStats[JournalStat.LAST_MS] = now() - startedMs;
+  const openedMs = now?.() ?? 0;
   // Upgrade AFTER the opening batch, so that a store whose disk is too full for that batch keeps its format.
   // Every version can read the batch. Upgrade BEFORE any append.
   upgradeFormat(file);
+  if (now !== undefined)
+    memory.journalStats[JournalStat.LAST_MS] = Math.min(openedMs - startedMs, now() - openedMs);
   // The process that has missed a batch no longer has the store open.
   if (new HeaderMarks(file, shape.id).load().get(Mark.MISSING) > 0)
     writeMark(file, Mark.MISSING, 0);
