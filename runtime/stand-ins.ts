@@ -20,11 +20,6 @@ import type { LogThreadData } from './log-worker.ts';
 
 /** The housekeeper has nothing to do at first, so a log that is closed within this time never creates it. */
 const HOUSEKEEPER_DELAY_MS = 50;
-/**
- * If open() has found the disk fast, the journal's thread starts only once slow syncs have taken this long in
- * total. Otherwise one outlier multiplies the CPU time in the benchmark of a further open, change and close.
- */
-const OUTLIERS_MS_MAX = 10;
 
 export class StandIns implements OwnerStandIns {
   readonly #backend: Backend;
@@ -36,9 +31,6 @@ export class StandIns implements OwnerStandIns {
   readonly #creators: ((on: ActorThread) => HostedActors)[] = [];
   #all: readonly StandIn[] = [];
   #active: readonly StandIn[] = [];
-  #outliersMsLeft = 0;
-  /** The number of the last sync that #isOutlier() has deducted. */
-  #deductedSync = 0;
 
   constructor(backend: Backend, system: ActorSystem<LogThreadData>, ownFlight: Flight) {
     this.#backend = backend;
@@ -60,7 +52,6 @@ export class StandIns implements OwnerStandIns {
   begin(): void {
     const [memory, { times }] = [this.#memory, this.#backend];
     const housekeeper = memory.sizes.actorThreads - 1;
-    if (isDiskFast(memory)) this.#outliersMsLeft = OUTLIERS_MS_MAX;
     this.#all = this.#active = this.#creators.map((create, thread) => {
       const isJournal = thread === this.#journal;
       return new StandIn({
@@ -116,18 +107,7 @@ export class StandIns implements OwnerStandIns {
     const isUnchanged =
       journalStats[JournalStat.SYNCS] === 0 && sequencer.durableMark() >= sequencer.tail();
     if (isUnchanged && !hasMessage) return true;
-    if (this.#isOutlier()) return true;
     void this.startJournal();
     return false;
-  }
-
-  /** Deducts the last sync, which was slow, from #outliersMsLeft. Returns true if time is left. */
-  #isOutlier(): boolean {
-    const { journalStats } = this.#memory;
-    if (journalStats[JournalStat.SYNCS] !== this.#deductedSync) {
-      this.#deductedSync = journalStats[JournalStat.SYNCS];
-      this.#outliersMsLeft -= journalStats[JournalStat.LAST_MS];
-    }
-    return this.#outliersMsLeft > 0;
   }
 }

@@ -165,25 +165,6 @@ standIns('a slow disk starts threads for a change, and never syncs on the event 
   assert.equal([started(), syncs], [[JOURNAL, HOUSEKEEPER], before]);
 });
 
-standIns('a disk that becomes slow starts threads, but not for its first slow sync', async () => {
-  const { LAST_MS } = JournalStat;
-  let tango = await openStore();
-  // open() has acted on the real duration of its syncs, which is long if this thread was descheduled.
-  while (
-    Number(Object.getOwnPropertyDescriptor(memoryOf(tango).journalStats, LAST_MS)?.value) >= 1
-  ) {
-    await tango.close();
-    tango = await openStore();
-  }
-  const map = await tango.map('map');
-  syncMs = 2;
-  await map.set(0, 0);
-  assert.equal(started(), []);
-  syncMs = 10;
-  for (const key of [1, 2]) await map.set(key, key);
-  assert.equal(started(), [JOURNAL, HOUSEKEEPER]);
-});
-
 standIns("without threads, 'later' waits for the disk, until a retry succeeds", async () => {
   [mayStart, syncMs] = [false, 2];
   const warned = new Promise<NodeJS.ErrnoException>((done) => process.once('warning', done));
