@@ -195,7 +195,7 @@ export class Sessions {
       this.#pollIn(this.#beatMs);
   }
 
-  /** Ends the sessions that are over. Returns true if any session is not this thread's live session. */
+  /** Ends the sessions that are over. Returns true if one is over, or belongs to another thread. */
   #endAll(): boolean {
     let hasOthers = false;
     const threads = new Map<number, ThreadIndex | undefined>();
@@ -210,6 +210,8 @@ export class Sessions {
       }
       for (const session of holder.endedSessions()) {
         isEmpty = false;
+        // Jobs are listed only here, and must be released as promptly as locks.
+        hasOthers ||= incarnationOf(session) !== this.own.incarnation;
         if (this.#statusOf(session, threads) === 'dead') void this.#end(holder, session);
       }
       if (isEmpty) this.#holders.delete(holder);
