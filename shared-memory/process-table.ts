@@ -124,6 +124,10 @@ export class ProcessTable {
     return isEarlierSession(session, current) ? 'ended' : 'alive';
   }
 
+  isListed(process: number): boolean {
+    return this.#read().has(process);
+  }
+
   /** Returns the number of live processes. */
   count(): number {
     return this.#read().size;

@@ -43,10 +43,10 @@ const TIMER_STEP = -1;
 const TIMER_POLL = -2;
 const TIMER_SPACE = -3;
 /**
- * The longest pause while the log is changing. An entry waits for at most two pauses, so that
+ * The longest pause while the log is changing. An entry waits for at most three pauses, so that
  * `durability: 'later'` is flushed within 100 ms.
  */
-const FLUSH_MS = 40;
+const FLUSH_MS = 30;
 /**
  * A batch is large if it has this share of the grant window, or this many bytes. The pause then drops to
  * BUSY_MS, and doubles with each later step. Otherwise a loop of 'later' changes would keep stopping at the

@@ -16,7 +16,11 @@ arrivals('a notification or the end calls every listener once', async () => {
   own.listen(() => calls.push('c'));
   own.end();
   await until('the third', () => calls.length > 2);
-  assert.equal(calls, ['a', 'b', 'c']);
+  own.listen(() => calls.push('after the end'));
+  new Arrivals(table).listen(() => calls.push('d'));
+  table.wakeWaiters();
+  await until('the fourth', () => calls.length > 3);
+  assert.equal(calls, ['a', 'b', 'c', 'd']);
 });
 
 arrivals('work is dormant only while it listens and nothing changes', () => {

@@ -6,6 +6,7 @@ export class Arrivals {
   readonly #table: ViewTable;
   readonly #listeners = new Set<() => void>();
   #isWaiting = false;
+  #hasEnded = false;
 
   constructor(table: ViewTable) {
     this.#table = table;
@@ -18,13 +19,15 @@ export class Arrivals {
    * @param wakeMask A mask of the streams to wait for (see ViewTable). Defaults to any append.
    */
   listen(listener: () => void, wakeMask?: number): void {
+    if (this.#hasEnded) return;
     const wakeCount = this.#table.prepareToWait(wakeMask);
     this.#listeners.add(listener);
     if (!this.#isWaiting) void this.#wait(wakeCount);
   }
 
-  /** Calls the listeners, and ends the wait, which would otherwise retain the log's memory. */
+  /** Calls the listeners, and ends this and all later waits, which would retain the log's memory. */
   end(): void {
+    this.#hasEnded = true;
     if (!this.#isWaiting) return;
     this.#table.prepareToWait();
     this.#table.wakeWaiters();

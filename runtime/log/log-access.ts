@@ -95,6 +95,8 @@ export interface SharedStoreCalls extends FastAppender {
   cancelReservation(): void;
   /** Returns true if the process with this number is known to have closed the store or died. */
   hasExited(process: number): boolean;
+  /** Returns true if the record of the process shows a lease that has not expired. It reads files. */
+  hasRenewedLease(process: number): boolean;
   /** Makes other processes' entries wake this thread. Call it BEFORE the last check that precedes a wait. */
   watch(): void;
   /** Starts making the entries below the tail durable, and wakes the waiting threads when they are. */

@@ -4,6 +4,7 @@
  */
 
 import { isPromise } from 'node:util/types';
+import { TangoError } from '../../common/tango-error.ts';
 import { CHECKPOINTS_ID, DIRECTORY_ID } from './base/checkpoint-index.ts';
 import {
   inTransactionError,
@@ -44,7 +45,6 @@ import {
   checkPosition,
   commitIn,
   durabilityIn,
-  invalid,
   type LogClient,
   type OpenState,
   type Position,
@@ -252,7 +252,8 @@ export class Views {
         // A promise would count as a result at once, whatever it resolves to.
         if (isPromise(found)) {
           found.catch(() => {});
-          throw invalid('read', read, 'a synchronous function');
+          const text = 'the function of until() returned a promise; pass a synchronous function';
+          throw new TangoError('ERR_INVALID_ARGUMENT', text);
         }
         if (found !== undefined) return found;
         endWait ??= beginWait(signal);

@@ -246,6 +246,10 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     return this.#access.hasExited?.(process) === true;
   }
 
+  hasRenewedLease(process: number): boolean {
+    return this.#access.hasRenewedLease?.(process) === true;
+  }
+
   watch(): void {
     if (!this.isClosed) this.#watcher.watch();
   }

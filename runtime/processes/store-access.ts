@@ -7,6 +7,7 @@ import type { StoreLocation } from '../journal/caller-step.ts';
 import { closedError } from '../log/open-state.ts';
 import { diskFileOn, type FileCheck, fileCheck } from '../store/disk-folder.ts';
 import {
+  isLeaseValid,
   listProcesses,
   type ProcessRecord,
   readProcesses,
@@ -49,6 +50,8 @@ export interface StoreAccess extends Omit<WriteLock, 'descriptor' | 'close'> {
   watch(onWrite: () => void): (() => void) | undefined;
   /** Returns true if the roster shows that another process has closed the store or died. */
   hasExited?(process: number): boolean;
+  /** Returns true if the record of another process shows a lease that has not expired. */
+  hasRenewedLease?(process: number): boolean;
   processes(): ProcessRecord[];
   close(): void;
 }
@@ -107,6 +110,11 @@ export async function openStoreAccess(
         if (process !== location.process)
           succeeds(() => (isAlive = roster?.isAlive(process) ?? true));
         return !isAlive;
+      },
+      hasRenewedLease: (process) => {
+        let records: ProcessRecord[] = [];
+        succeeds(() => (records = roster ? readProcesses(location, roster) : []));
+        return records.some((record) => record.process === process && isLeaseValid(record));
       },
       processes: () => (roster ? readProcesses(location, roster) : listProcesses(directory)),
       close,

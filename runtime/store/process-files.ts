@@ -9,6 +9,7 @@
  * A file holds a checksum (32 bit), a length (32 bit), and the record as JSON. The inode number of `log`
  * seeds the checksum, so a file that was copied from another store is invalid.
  */
+
 import {
   closeSync,
   fstatSync,
@@ -21,6 +22,7 @@ import {
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { LivenessReport } from '../../shared-memory/process-table.ts';
+import { monotonicMs } from '../../shared-memory/real-time.ts';
 import { AttributeRoster } from './attribute-roster.ts';
 import { type FileIdentity, isSameFile, unlessMissing } from './disk-folder.ts';
 import type { Ownership } from './file-ownership.ts';
@@ -233,6 +235,12 @@ function unknownRecord(process: number): ProcessRecord {
 /** Returns true if the process has missed its heartbeats. It uses the wall clock, so it is only a hint. */
 export function isFrozen({ writtenAt }: ProcessRecord): boolean {
   return Date.now() - writtenAt > FROZEN_MS;
+}
+
+/** Returns true if both clocks say that the lease has begun and has not expired. */
+export function isLeaseValid({ writtenAt, heartbeatMs, leaseMs }: ProcessRecord): boolean {
+  const agesMs = [Date.now() - writtenAt, monotonicMs() - heartbeatMs];
+  return agesMs.every((ms) => ms >= 0 && ms < leaseMs);
 }
 
 export function statsOf(record: ProcessRecord): ProcessStats {

@@ -47,7 +47,9 @@ export function directoryError(path: string, cause: unknown): TangoError {
     const text = `the disk has failed: directory=${path}: ${message}`;
     return new TangoError('ERR_DISK_FAILED', text, { cause });
   }
-  const text = `the directory cannot be used for a store: directory=${path}: ${message}`;
+  const isFile = code === 'EEXIST' || code === 'ENOTDIR';
+  const advice = isFile ? '; the path or one of its parents is a file, so choose another path' : '';
+  const text = `the directory cannot be used for a store: directory=${path}: ${message}${advice}`;
   return new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
 }
 

@@ -282,9 +282,13 @@ export class Sessions {
 
   /** Returns the session's status from the process table, or undefined without etcd or a shared store. */
   #publishedStatusOf(session: SessionId): SessionState | undefined {
-    // Ask the roster, because the process table may be one heartbeat old.
-    if (this.#sharedStore?.hasExited(processOf(incarnationOf(session)))) return 'dead';
-    return this.#memory.processes?.sessionState(incarnationOf(session), numberOf(session));
+    const { processes } = this.#memory;
+    const process = processOf(incarnationOf(session));
+    // The process table may be one heartbeat old. Since then, the process may have exited or resumed.
+    if (this.#sharedStore?.hasExited(process)) return 'dead';
+    const state = processes?.sessionState(incarnationOf(session), numberOf(session));
+    const isUnlisted = state === 'dead' && !processes?.isListed(process);
+    return isUnlisted && this.#sharedStore?.hasRenewedLease(process) ? 'alive' : state;
   }
 
   #threadOf(incarnation: number): ThreadIndex | undefined {
