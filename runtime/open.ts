@@ -141,7 +141,7 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
     if (!backend.startsEmpty) await link.run(continueLog(link.client));
     const shared = { buffers, link: kind, times, compactAt, watch, registrar: registrar.address };
     const tango = new Type({
-      handle: { tangolog: BUILD, ...shared, ...forAttachedThreads },
+      handle: { tangolog: 1, build: BUILD, ...shared, ...forAttachedThreads },
       memory,
       link,
       backendClient,

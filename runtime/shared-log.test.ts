@@ -578,19 +578,22 @@ for (const link of ['mailbox', 'direct'] as const) {
     `a playSync handler can use the log after playback has waited for a hole: ${link}`,
     async () => {
       const log = await openLog({ ...SMALL, link, holeFillMs: 20 });
-      log.appendSync(bytes('one'), { streams: [5] });
+      // The positions vary, because the position of a delayed append is filled too.
+      const one = log.appendSync(bytes('one'), { streams: [5] });
       takeToken(opened[opened.length - 1], 5);
-      log.appendSync(bytes('two'), { streams: [5] });
+      const two = log.appendSync(bytes('two'), { streams: [5] });
       const cursor = log.stream(5);
       cursor.syncSync();
-      const derived: Position[] = [];
+      const [seen, derived]: Position[][] = [[], []];
       const played = cursor.playSync(({ position }) => {
-        derived.push(position, log.appendSync(bytes('derived')));
+        seen.push(position);
+        derived.push(log.appendSync(bytes('derived')));
       });
-      assert.equal([played, derived], [2, [0, 3, 2, 4]]);
+      assert.equal([played, seen], [2, [one, two]]);
+      assert.ok(one + 1 < two && two < derived[0] && derived[0] < derived[1]);
       // Sealing waits for every flight to end, so this hangs if playback has left the thread in flight.
       await withinDeadline('a new sequencer', log.reconfigure({ sequencer: 'replace' }));
-      assert.is(await withinDeadline('an append', log.append(bytes('after'))), 5);
+      assert.ok((await withinDeadline('an append', log.append(bytes('after')))) > derived[1]);
     },
   );
 }

@@ -19,8 +19,10 @@ import type { OpenOptions } from './options/open-options.ts';
  * memory, so it is valid only in this process and does not survive conversion to JSON.
  */
 export interface TangoHandle extends BackendHandle {
-  /** @internal Marks the object as a handle, and identifies the build that opened the log. */
-  readonly tangolog: string;
+  /** @internal Marks the object as a handle. */
+  readonly tangolog: 1;
+  /** @internal Identifies the build that opened the log. Earlier releases do not set it. */
+  readonly build?: string;
   /** @internal The log's shared memory. */
   readonly buffers: LogBuffers;
   /** @internal The default link of attached threads. */
@@ -56,7 +58,7 @@ const BUFFERS = [
 export function checkHandle(handle: unknown): asserts handle is TangoHandle {
   const { tangolog, buffers, times, registrar, watch } = (handle ?? {}) as Partial<TangoHandle>;
   const isValid =
-    tangolog !== undefined &&
+    tangolog === 1 &&
     Array.isArray(buffers?.units) &&
     BUFFERS.flatMap((name) => buffers[name]).every(types.isSharedArrayBuffer) &&
     typeof times?.holeFillMs === 'number' &&
@@ -65,9 +67,10 @@ export function checkHandle(handle: unknown): asserts handle is TangoHandle {
     typeof watch?.path === 'string';
   if (!isValid) throw invalid('handle', handle, `the handle of an open log (${hintFor(handle)})`);
   // The modules outside the bundle have no hash, and are used together with the bundle.
-  const isUnbundled = tangolog === '' || (BUILD === '' && typeof tangolog === 'string');
-  if (tangolog === BUILD || isUnbundled) return;
-  const text = `another version of tangolog opened this log: build=${tangolog}, own=${BUILD}`;
+  const { build } = handle as TangoHandle;
+  const isUnbundled = build === '' || (BUILD === '' && build !== undefined);
+  if (build === BUILD || isUnbundled) return;
+  const text = `another version of tangolog opened this log: build=${build}, own=${BUILD}`;
   throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; after an upgrade, restart the process`);
 }
 

@@ -96,7 +96,8 @@ export async function openInThread<T extends Tango>(
   return new Type({
     backendClient,
     handle: {
-      tangolog: '',
+      tangolog: 1,
+      build: '',
       backend,
       buffers,
       link: kind,

@@ -90,7 +90,7 @@ hosts('dates can be stored in a Next.js server', async () => {
 hosts('attach() rejects a handle of another version', async () => {
   const program = `const { attach } = await import(${JSON.stringify(import.meta.resolve('tangolog'))});
     const tango = await open(small);
-    for (const tangolog of [1, 'other']) await tell(() => attach({ ...tango.handle, tangolog }));
+    for (const build of [undefined, 'other']) await tell(() => attach({ ...tango.handle, build }));
     await tango.close();`;
   const { lines } = await runIn('', program);
   assert.is(lines.filter((line) => /^ERR_INVALID_ARGUMENT another version/.test(line)).length, 2);
