@@ -60,11 +60,11 @@ export class FileMaintainer implements Actor {
     this.#trims = new PendingTrims(client);
     this.#space = new StoreSpace(client, file, access);
     const listen = (onChange: () => void): boolean => {
-      this.release();
+      this.#unwatchFile();
       // Windows may not report writes to an open file.
       if (process.platform === 'win32' || file.isClosed) return false;
       this.#stopWatching = access.watch(() => {
-        this.release();
+        this.#unwatchFile();
         onChange();
       });
       // The 100 ms for this process's own changes must not depend on the file system's events.
@@ -121,12 +121,15 @@ export class FileMaintainer implements Actor {
     this.#file.close();
   }
 
-  /** Stops watching the file and the log. */
+  /** Stops watching the file and the log for good. */
   release(): void {
-    if (this.#stopWatching === undefined) return;
-    this.#stopWatching();
-    this.#stopWatching = undefined;
+    this.#unwatchFile();
     this.#client.arrivals.end();
+  }
+
+  #unwatchFile(): void {
+    this.#stopWatching?.();
+    this.#stopWatching = undefined;
   }
 
   #schedule(ms: number): void {
