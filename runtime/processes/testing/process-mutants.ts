@@ -27,7 +27,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'the end mark stays when a new segment begins',
     file: WRITER,
     edits: [['beginsSegment && cursor.bytesLeft > 0', 'false']],
-    seenBy: simulation(/a read sees every append|no position is granted twice/, 1),
+    seenBy: simulation(/a read sees every append|no position is granted twice/, 2),
   },
   {
     what: 'a header claims that all earlier batches are synced',
