@@ -12,6 +12,12 @@ import type { ActorId } from './message.ts';
 import { hostLookupOf } from './placement.ts';
 import { Counter, Tally } from './thread-counters.ts';
 
+/**
+ * How long an actor thread dozes after a message. A client that shares its core with other threads can take
+ * milliseconds to send the next request. For the gain, see `tangolog bench overhead`, row "transactions".
+ */
+const DOZE_MS = 5;
+
 /** The `workerData` of an actor thread. The port is transferred, and everything else is cloned. */
 export interface ActorThreadData {
   readonly buffers: LogBuffers;
@@ -133,7 +139,7 @@ export function runActorThread(
     msUntilTimer: () => host.msUntilTimer(),
     yieldsAfterWork: () => servesIo,
     received: () => host.received,
-    waitsForIo: () => servesIo,
+    dozeMs: () => (servesIo ? 0 : DOZE_MS),
     onSleepChange: (isAsleep) => {
       if (isAsleep) counters.add(Counter.SLEEPS);
     },

@@ -3,11 +3,12 @@
  * slots and chunks. All essential state is in shared memory, so nothing is lost if its thread dies.
  */
 import type { Quiescence } from '../shared-memory/quiescence.ts';
+import { SlotOutcome } from '../shared-memory/slots-layout.ts';
 import type { UnitMemory } from '../shared-memory/unit-memory.ts';
 import type { Actor, ActorContext } from './actor.ts';
 import { DRAIN_CHECK_MS, DRAIN_CHECK_MS_MAX } from './config.ts';
 import { Message, MessageType } from './message.ts';
-import { leavesGarbage, serveUnit } from './unit-steps.ts';
+import { FORWARD_WORDS, leavesGarbage, serveUnit } from './unit-steps.ts';
 
 const TIMER_RECLAIM = 1;
 
@@ -50,6 +51,8 @@ export class StorageUnit implements Actor {
   receive(message: Message, context: ActorContext): void {
     if (message.type === MessageType.UNIT_RECLAIM) return this.#reclaim(context);
     serveUnit(this.#memory, message, this.#reply);
+    if (message.type === MessageType.UNIT_FORWARD)
+      return this.#forward(message, this.#reply, context);
     context.send(this.#reply);
     // Reclaim even if the request trimmed nothing new, because a chunk may have been retired since.
     if (leavesGarbage(message.type)) this.#reclaim(context);
@@ -57,6 +60,23 @@ export class StorageUnit implements Actor {
 
   onTimer(_timer: number, context: ActorContext): void {
     this.#finishReclaim(context);
+  }
+
+  /**
+   * Passes a write on to the next replica, AFTER this unit has accepted it (protocol.md#chain-order). The last
+   * replica replies to the client, and so does a replica that rejects the write.
+   */
+  #forward(message: Message, reply: Message, context: ActorContext): void {
+    const { extra, extraCount, value: earlier } = message;
+    const next = FORWARD_WORDS * (earlier + 1);
+    if (reply.outcome === SlotOutcome.OK && next < extraCount) {
+      message.to = extra[next];
+      message.value = earlier + 1;
+      return context.send(message);
+    }
+    reply.to = extra[0];
+    reply.value = earlier;
+    context.send(reply);
   }
 
   /**

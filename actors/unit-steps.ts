@@ -11,6 +11,12 @@ import type { UnitMemory } from '../shared-memory/unit-memory.ts';
 import { type Message, MessageType } from './message.ts';
 
 /**
+ * The words of UNIT_FORWARD's `extra` for each replica: its actor, and the reference to its staged entry. The
+ * client's actor stands in place of the first replica's. `value` is the index of the receiving replica.
+ */
+export const FORWARD_WORDS = 2;
+
+/**
  * Executes `request`, whose `position` is a unit address, and writes the result to `reply`. Never blocks.
  * UNIT_RECLAIM is handled in storage-unit.ts instead.
  */
@@ -26,6 +32,8 @@ export function serveUnit(memory: UnitMemory, request: Message, reply: Message):
   }
   const { type, position } = request;
   if (type === MessageType.UNIT_WRITE) write(memory, request, reply);
+  else if (type === MessageType.UNIT_FORWARD)
+    reply.outcome = slots.tryWrite(position, request.extra[FORWARD_WORDS * request.value + 1]);
   else if (type === MessageType.UNIT_FILL) reply.outcome = slots.tryJunk(position);
   else if (type === MessageType.UNIT_FORGET) reply.outcome = slots.forget(position);
   else if (type === MessageType.UNIT_TRIM) {

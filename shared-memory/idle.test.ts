@@ -29,7 +29,7 @@ class TestDuty implements PollTask {
   stopped = false;
   yieldsAfterWork = (): boolean => false;
   received = (): number => 0;
-  waitsForIo = (): boolean => false;
+  dozeMs = (): number => 0.5;
   /** The body of a poll. Returns true if it did any work. */
   work = (): boolean => false;
   timerMs = Number.POSITIVE_INFINITY;
@@ -301,7 +301,7 @@ idle('neither spins nor dozes after timers, or while it waits for I/O', async ()
     const { loop, duty, threads } = bench;
     const busyPolls = 100;
     duty.work = () => duty.polls <= busyPolls;
-    duty.waitsForIo = () => isIo;
+    if (isIo) duty.dozeMs = () => 0;
     if (isIo) duty.received = () => Math.min(duty.polls, busyPolls);
     threads.sleep = () => assert.unreachable('the event loop is blocked');
     loop.run(duty);

@@ -4,7 +4,7 @@
  * after sending the work but before notifying the doorbell.
  *
  * A thread without work sleeps at once, which in run() leaves the event loop free. The exception is a thread
- * in a rapid exchange of messages, whose next message is about to come:
+ * that has just received a message, because the next message of an exchange is usually about to come:
  *
  *   message ──▶ spin ──▶ doze ──▶ sleep
  *
@@ -30,22 +30,19 @@ export interface PollTask {
   yieldsAfterWork(): boolean;
   /** Returns the number of messages received so far. Timers do not count. */
   received(): number;
-  /** Returns true if the thread serves or waits for I/O. It then neither spins nor dozes. */
-  waitsForIo(): boolean;
+  /**
+   * Returns how long run() may block the event loop to wait for the next message. With 0, which is for a
+   * thread that serves or waits for I/O, the thread neither spins nor dozes.
+   */
+  dozeMs(): number;
   /** Called with true before a sleep and with false after it. It is not called for a doze. */
   onSleepChange?(asleep: boolean): void;
 }
 
 /** The timeout of a sleep, which bounds the delay that a lost wake-up can cause. */
 const SLEEP_MS_MAX = 500;
-/** The interval at which run() yields to the event loop while it spins or dozes. */
-const YIELD_MS = 0.5;
-/**
- * An exchange is rapid once this many polls in a row have each received messages within GAP_MS_MAX of the
- * previous one. A single request takes fewer, so a thread with a light load never spins or dozes.
- */
-const RAPID_POLLS_MIN = 16;
-const GAP_MS_MAX = 0.5;
+/** While it has work, run() yields to the event loop at this interval, or at the task's dozeMs(). */
+const YIELD_MS_MIN = 0.5;
 /** The resolution of the event loop's timers. */
 const TIMER_RESOLUTION_MS = 1;
 
@@ -65,8 +62,9 @@ export class Idle {
   readonly #spinPolicy = new SpinPolicy(() => performance.now());
   #isDetached = false;
   #received = 0;
-  #lastMessageMs = 0;
-  #rapidPolls = 0;
+  /** Until this time, the thread expects another message. */
+  #exchangeEndMs = 0;
+  #maySpin = false;
 
   constructor(threads: ThreadTable, thread: ThreadIndex) {
     this.#threads = threads;
@@ -91,37 +89,27 @@ export class Idle {
     this.#threads.setActive(this.#thread, true);
     while (!done()) {
       if (!task.poll()) {
-        if (this.#shouldSpin(task)) continue;
-        const dozeMs = this.#dozeMs(task, performance.now());
-        if (!this.#block(task, done, dozeMs > 0 ? GAP_MS_MAX : SLEEP_MS_MAX, dozeMs > 0)) continue;
+        if (this.#shouldSpin() || !this.#block(task, done, SLEEP_MS_MAX, false)) continue;
       }
-      this.#noteWork(task, performance.now());
+      this.#noteWork(task);
     }
     this.#spinPolicy.endWait();
     if (!this.running || this.asleep) this.#threads.setActive(this.#thread, false);
   }
 
-  #noteWork(task: PollTask, nowMs: number): void {
+  #noteWork(task: PollTask): void {
     this.#spinPolicy.endWait();
     const received = task.received();
     if (received === this.#received) return;
     this.#received = received;
-    const isRapid = nowMs - this.#lastMessageMs < GAP_MS_MAX;
-    this.#rapidPolls = isRapid ? Math.min(this.#rapidPolls + 1, RAPID_POLLS_MIN) : 0;
-    this.#lastMessageMs = nowMs;
+    this.#exchangeEndMs = performance.now() + task.dozeMs();
+    this.#maySpin = task.dozeMs() > 0;
   }
 
-  #shouldSpin(task: PollTask): boolean {
-    return (
-      this.#rapidPolls === RAPID_POLLS_MIN && !task.waitsForIo() && this.#spinPolicy.shouldSpin()
-    );
-  }
-
-  /** Returns how much longer the next message of a rapid exchange may take. Returns 0 outside an exchange. */
-  #dozeMs(task: PollTask, nowMs: number): number {
-    const leftMs = this.#lastMessageMs + GAP_MS_MAX - nowMs;
-    if (leftMs <= 0) this.#rapidPolls = 0;
-    return this.#rapidPolls === RAPID_POLLS_MIN && !task.waitsForIo() ? leftMs : 0;
+  /** Returns true while the thread should poll again at once. It spins at most once after a message. */
+  #shouldSpin(): boolean {
+    this.#maySpin &&= this.#spinPolicy.shouldSpin();
+    return this.#maySpin;
   }
 
   /**
@@ -145,22 +133,21 @@ export class Idle {
   }
 
   #spin(task: PollTask): void {
-    const yieldAtMs = performance.now() + YIELD_MS;
+    const yieldAtMs = performance.now() + Math.max(YIELD_MS_MIN, task.dozeMs());
     while (task.shouldContinue()) {
       if (!task.poll()) {
-        if (this.#shouldSpin(task)) continue;
+        if (this.#shouldSpin()) continue;
         const nowMs = performance.now();
         if (nowMs >= yieldAtMs) break;
         // The event loop would have to spin for a timer that it cannot resolve, such as a short backoff.
-        const isTimerNear = task.msUntilTimer() < TIMER_RESOLUTION_MS / 2 && !task.waitsForIo();
-        const dozes = isTimerNear || this.#dozeMs(task, nowMs) > 0;
-        const hasWorked = dozes ? this.#block(task, NEVER, GAP_MS_MAX, true) : this.#sleep(task);
+        const isTimerNear = task.msUntilTimer() < TIMER_RESOLUTION_MS / 2;
+        const dozes = task.dozeMs() > 0 && (isTimerNear || nowMs < this.#exchangeEndMs);
+        const hasWorked = dozes ? this.#block(task, NEVER, task.dozeMs(), true) : this.#sleep(task);
         if (this.asleep) return;
         if (!hasWorked) continue;
       }
-      const nowMs = performance.now();
-      this.#noteWork(task, nowMs);
-      if (nowMs >= yieldAtMs || task.yieldsAfterWork()) break;
+      this.#noteWork(task);
+      if (task.yieldsAfterWork() || performance.now() >= yieldAtMs) break;
     }
     if (task.shouldContinue()) {
       setImmediate(() => this.#spin(task));

@@ -12,6 +12,7 @@ import { BATCH_ENTRIES_MAX, MAILBOX_WORDS, tokensPerMessage } from '../../actors
 import { type Message, MessageType } from '../../actors/message.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import { URGENT } from '../../actors/sequencer.ts';
+import { FORWARD_WORDS } from '../../actors/unit-steps.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { AppendClient, AppendOperation } from './append-operation.ts';
 import { NO_ANSWER } from './procedure.ts';
@@ -201,6 +202,7 @@ class ChainWrite implements RequestHandler {
   readonly #client: AppendClient;
   readonly #appends: readonly AppendOperation[];
   readonly #listener: OrderedBatchListener | undefined;
+  #isForwarded = false;
 
   constructor(
     client: AppendClient,
@@ -224,10 +226,37 @@ class ChainWrite implements RequestHandler {
     message.value = first.reference;
     for (let i = 1; i < appends.length; i++) message.extra[i - 1] = appends[i].reference;
     message.extraCount = appends.length - 1;
+    this.#isForwarded = appends.length === 1 && this.#tryForward(message, first);
     this.#client.request(message, this);
   }
 
-  onReply({ outcome, position }: Message): void {
+  /**
+   * Turns the write into a UNIT_FORWARD, if the unit's thread also hosts the next replicas. That saves a round
+   * trip for each of them. For the gain, see `tangolog bench overhead`, row "transactions".
+   */
+  #tryForward(message: Message, append: AppendOperation): boolean {
+    const { membership, context } = this.#client;
+    const { chain } = append.extent;
+    const receiver = membership.receiverOf(message.to);
+    let words = 0;
+    for (let replica = append.index; replica < chain.length; replica++) {
+      const actor = unitActor(chain[replica]);
+      // A request is retried at once only if the thread that it was sent to has exited.
+      if (words > 0 && membership.receiverOf(actor) !== receiver) break;
+      message.extra[words] = words === 0 ? context.self : actor;
+      message.extra[words + 1] = append.referenceIn(replica);
+      words += FORWARD_WORDS;
+    }
+    if (words === FORWARD_WORDS) return false;
+    message.type = MessageType.UNIT_FORWARD;
+    message.value = 0;
+    message.extraCount = words;
+    return true;
+  }
+
+  onReply({ outcome, position, value }: Message): void {
+    // The reply counts the replicas that have accepted the entry before the replica that replies.
+    if (this.#isForwarded) this.#appends[0].index += value;
     if (outcome !== SlotOutcome.OK) return this.#interrupt(outcome, position);
     const appends = this.#appends;
     for (let i = 0; i < appends.length; i++) appends[i].index++;

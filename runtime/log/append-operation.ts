@@ -183,7 +183,11 @@ export class AppendOperation implements Completion<void> {
 
   /** The reference to the staged entry in the replica that is written next. */
   get reference(): number {
-    return this.#offsets[this.index] >>> REFERENCE_SHIFT;
+    return this.referenceIn(this.index);
+  }
+
+  referenceIn(replica: number): number {
+    return this.#offsets[replica] >>> REFERENCE_SHIFT;
   }
 
   done(): void {

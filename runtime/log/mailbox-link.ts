@@ -38,6 +38,8 @@ import type { Procedure } from './procedure.ts';
 import { inNextSlice, isSliceOver } from './tick-slices.ts';
 import { settleNextTick } from './time-slices.ts';
 
+/** How long an async call may block the event loop to wait for the next reply of an actor. */
+const DOZE_MS = 0.5;
 /** The time limit of work(). */
 const WORK_MS = 2;
 /** The longest delay that Node's timers accept. */
@@ -150,7 +152,7 @@ export class MailboxLink {
       received: () => this.#host.received,
       // Replies from the disk, etcd or other processes can take milliseconds, so the event loop must not
       // block to wait for them.
-      waitsForIo: () => !memory.capabilities.appendsLocally || this.#disk?.hasWaiters === true,
+      dozeMs: () => (!memory.capabilities.appendsLocally || this.#disk?.hasWaiters ? 0 : DOZE_MS),
       onSleepChange: (isAsleep) => {
         if (isAsleep) this.client.counters.add(Counter.SLEEPS);
       },

@@ -4,7 +4,7 @@
  */
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { hostIndexOf, isUnitActor, unitActor, unitIndexOf } from '../../actors/actor-ids.ts';
-import { type ActorId, type Message, MessageType } from '../../actors/message.ts';
+import { type ActorId, Message, MessageType } from '../../actors/message.ts';
 import { rebuildOf } from '../../actors/next-projection.ts';
 import { NO_SEQUENCER, type Projection, ProjectionMap } from '../../actors/projection.ts';
 import type { Simulation } from '../../actors/simulation/simulation.ts';
@@ -54,6 +54,7 @@ export const RARE_EVENTS = [
   'trim during rebuild',
   'unit revived in place',
   'growth',
+  'write forwarded',
   'without sequencer',
   'lost positions reported',
   'housekeeper killed',
@@ -62,6 +63,8 @@ export const RARE_EVENTS = [
   'memory came back stale',
   'sequencer memory lost',
 ] as const;
+
+const AS_WRITE = { type: MessageType.UNIT_WRITE };
 
 export class Observer implements MemoryListener {
   /** Positions granted for each stream, ascending. */
@@ -131,6 +134,10 @@ export class Observer implements MemoryListener {
     if (place.index !== 0) return;
     if (outcome === SlotOutcome.OK) this.#world.mark('filler won');
     if (outcome === SlotOutcome.WRITTEN) this.#lostFills.add(`${requester} ${place.position}`);
+  }
+
+  forwarded(): void {
+    this.#world.mark('write forwarded');
   }
 
   /** Called when a duplicate request is answered a second time. */
@@ -350,7 +357,9 @@ class Watched implements Actor, ActorContext {
 
   receive(message: Message, context: ActorContext): void {
     this.#context = context;
-    this.#request = message;
+    // The unit reuses a forwarded message, so copy its fields first.
+    const isForwarded = message.type === MessageType.UNIT_FORWARD;
+    this.#request = isForwarded ? Object.assign(new Message(), message, AS_WRITE) : message;
     try {
       this.#inner.receive(message, this);
     } finally {
@@ -375,6 +384,7 @@ class Watched implements Actor, ActorContext {
     // Report BEFORE sending, because a grant counts even if the thread dies during the send.
     const request = this.#request;
     if (request?.operation === message.operation) {
+      if (message.type === MessageType.UNIT_FORWARD) this.#observer.forwarded();
       this.#observer.answered(request, message, request.tenant);
       const key = request.tenant * OPERATIONS + request.operation;
       if (this.#answered.has(key)) this.#observer.answeredAgain(message);

@@ -240,6 +240,12 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     seenBy: paper('batches'),
   },
   {
+    what: 'a unit forwards a write that it has rejected',
+    file: 'actors/storage-unit',
+    edits: [['reply.outcome === SlotOutcome.OK && next', 'next']],
+    seenBy: paper('batches'),
+  },
+  {
     what: 'every entry of a batch gets the backpointers of the first entry',
     file: 'runtime/log/append-batch',
     edits: [['i * append.headersWords', '0']],

@@ -271,7 +271,7 @@ export class Outbox {
     for (const { asksOutcome, completion, index } of changes) {
       if (!asksOutcome) completion.done(undefined, index);
     }
-    let failure: unknown = outcomeTrimmedError(position);
+    let failure: unknown;
     try {
       yield* runProcedure(client, playback.playTo(position + 1));
     } catch (error) {
@@ -280,8 +280,8 @@ export class Outbox {
     this.#end(entry);
     for (const [i, { asksOutcome, completion, index }] of changes.entries()) {
       if (!asksOutcome) continue;
-      if (entry.outcomes === undefined) completion.failed(failure, index);
-      else completion.done(entry.outcomes[i], index);
+      if (entry.outcomes !== undefined) completion.done(entry.outcomes[i], index);
+      else completion.failed((failure ??= outcomeTrimmedError(position)), index);
     }
   }
 

@@ -42,7 +42,43 @@ function stoppedBatch(log: ScriptedLog) {
   return batch;
 }
 
-const { SEQUENCER_NEXT, UNIT_WRITE } = MessageType;
+const { SEQUENCER_NEXT, UNIT_FORWARD, UNIT_WRITE } = MessageType;
+/** One thread hosts the sequencer and all units. The other is the housekeeper's. */
+const ONE_HOST = { actorThreads: 2, replicas: 3 };
+
+batches('of one entry need one reply from all replicas of a thread', () => {
+  const [log, types] = watchedLog(ONE_HOST);
+  const { counters } = log.clients[ANNE];
+  const receive = log.clients[ANNE].receive.bind(log.clients[ANNE]);
+  let replies = 0;
+  log.clients[ANNE].receive = (message) => {
+    replies++;
+    receive(message);
+  };
+  assert.is(log.value(log.append(ANNE, 'a')), 0);
+  assert.equal(types, [SEQUENCER_NEXT, UNIT_FORWARD, UNIT_FORWARD, UNIT_FORWARD]);
+  assert.equal([replies, counters.own[Counter.DISTURBED_APPENDS]], [2, 0]);
+  assert.equal(log.textsAt(0), ['a', 'a', 'a']);
+});
+
+batches('of one entry are not forwarded by a head that rejects the write', () => {
+  const log = mailboxLog(ONE_HOST);
+  const append = log.append(ANNE, 'a');
+  log.stepUntil(ANNE, () => log.tail === 1);
+  log.ran(BERTA, () => call({ to: unitActor(0), type: MessageType.UNIT_FILL, epoch: 1 }));
+  log.resume(ANNE);
+  assert.is(log.value(append), 1);
+  assert.equal(log.textsAt(0), ['junk', 'unwritten', 'unwritten']);
+  assert.equal(log.texts(BERTA), ['junk', 'a']);
+});
+
+batches('of one entry appear once if a later replica is sealed', () => {
+  const log = mailboxLog(ONE_HOST);
+  log.ran(BERTA, () => call({ to: unitActor(1), type: MessageType.UNIT_SEAL, epoch: 1 }));
+  assert.is(log.value(log.append(ANNE, 'a')), 0);
+  assert.equal(log.texts(BERTA), ['a']);
+  assert.equal(log.textsAt(0), ['a', 'a', 'a']);
+});
 
 batches('need one request for tokens, and one write per replica', () => {
   const [log, types] = watchedLog();
