@@ -146,10 +146,7 @@ export class Outbox {
     const bytes = BATCH_HEADER_BYTES + 1 + update.end - update.head;
     const number = ++this.#lastNumber;
     const position = fastPath.appendUpdate(update, bytes, number, onlyAt);
-    if (position === DECLINED) {
-      this.#lastNumber--;
-      return false;
-    }
+    if (position === DECLINED) return false;
     playback.tryPlayOwn({ writer: client.incarnation, number, records: [update], bytes }, position);
     return true;
   }
@@ -205,8 +202,6 @@ export class Outbox {
     const position = isPlayable ? fastPath.append(batch, entry.number, onlyAt) : DECLINED;
     if (position === DECLINED) {
       this.#end(entry);
-      // Nothing was appended, so the next entry can have this number.
-      this.#lastNumber--;
       return false;
     }
     this.#appended(entry, position);

@@ -165,8 +165,8 @@ export interface CheckpointRecord {
 export type BatchRecord = ObjectRecord | Part | Large | Mark | CheckpointRecord;
 
 /**
- * The records of one entry. `writer` is the incarnation of the thread that appended it. `number` counts the
- * entries of that thread's outbox from 1, so that the thread can recognize them. It is 0 in other entries.
+ * The records of one entry. `writer` is the incarnation of the thread that appended it. `number` increases
+ * with each entry of that thread's outbox, so that the thread can recognize them. It is 0 in other entries.
  */
 export interface RecordBatch {
   readonly writer: number;
