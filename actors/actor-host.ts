@@ -25,8 +25,6 @@ const BATCH_MESSAGES_MAX = 256;
 const PUBLISH_EVERY = 16;
 /** Timers are checked once in this many calls of poll(). An idle call takes well under a microsecond. */
 const POLLS_PER_CLOCK_READ = 16;
-/** The number of possible actor ids, which have 16 bits. */
-const ACTOR_IDS = 0x1_0000;
 
 /** Returns the thread that hosts an actor, or NO_THREAD. */
 export type HostLookup = (actor: ActorId) => ThreadIndex;
@@ -66,10 +64,9 @@ export class ActorHost {
   readonly #options: ActorHostOptions;
   readonly #threads: ThreadTable;
   readonly #flight: Flight;
-  readonly #actors: HostedActor[] = [];
-  readonly #actorIndex = new Int16Array(ACTOR_IDS).fill(-1);
+  readonly #actors = new Map<ActorId, HostedActor>();
   readonly #message = new Message();
-  readonly #timers = new EventQueue<{ readonly actor: ActorId; readonly timer: number }>();
+  readonly #timers = new EventQueue<{ readonly hosted: HostedActor; readonly timer: number }>();
   /** Messages between two actors of this thread, oldest first. */
   readonly #local: Int32Array[] = [];
   #peers: Peer[] = [];
@@ -90,7 +87,7 @@ export class ActorHost {
   }
 
   add(id: ActorId, actor: Actor): HostedActor {
-    assert(this.#actorIndex[id] < 0, 'an actor id must be hosted once only');
+    assert(!this.#actors.has(id), 'an actor id must be hosted once only');
     const hosted: HostedActor = {
       self: id,
       actor,
@@ -98,10 +95,9 @@ export class ActorHost {
       random: () => Math.random(),
       send: (message) => this.send(id, message),
       after: (delayMs, timer) =>
-        this.#timers.push(performance.now() + delayMs, 0, { actor: id, timer }),
+        this.#timers.push(performance.now() + delayMs, 0, { hosted, timer }),
     };
-    this.#actorIndex[id] = this.#actors.length;
-    this.#actors.push(hosted);
+    this.#actors.set(id, hosted);
     actor.start?.(hosted);
     return hosted;
   }
@@ -205,8 +201,7 @@ export class ActorHost {
 
   #dispatch(message: Message): void {
     this.#enterFlight();
-    const index = this.#actorIndex[message.to];
-    const hosted = index < 0 ? this.#adoptActor(message.to) : this.#actors[index];
+    const hosted = this.#actors.get(message.to) ?? this.#adoptActor(message.to);
     // Drop the message if this thread cannot host the actor, such as a client of an earlier thread with the
     // same index.
     hosted?.actor.receive(message, hosted);
@@ -226,8 +221,7 @@ export class ActorHost {
       if (due === undefined) return fired;
       fired = true;
       this.#enterFlight();
-      const hosted = this.#actors[this.#actorIndex[due.actor]];
-      hosted.actor.onTimer?.(due.timer, hosted);
+      due.hosted.actor.onTimer?.(due.timer, due.hosted);
     }
   }
 

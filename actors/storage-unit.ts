@@ -63,8 +63,8 @@ export class StorageUnit implements Actor {
   }
 
   /**
-   * Passes a write on to the next replica, AFTER this unit has accepted it (protocol.md#chain-order). The last
-   * replica replies to the client, and so does a replica that rejects the write.
+   * Passes a write on to the next replica, AFTER this unit has accepted it (protocol.md#chain-order).
+   * The last replica replies to the client, and so does a replica that rejects the write.
    */
   #forward(message: Message, reply: Message, context: ActorContext): void {
     const { extra, extraCount, value: earlier } = message;

@@ -42,9 +42,19 @@ export class CounterTable<const Names extends readonly string[]> {
     return Object.fromEntries(sums) as CounterValues<Names[number]>;
   }
 
+  /** Returns the sum of one counter over all threads. */
+  sumOf(name: Names[number]): number {
+    const values = new Float64Array(this.#buffer);
+    const step = recordBytes(this.#names) / LONG_BYTES;
+    let sum = 0;
+    for (let at = this.#names.indexOf(name); at < values.length; at += step) sum += values[at];
+    return sum;
+  }
+
   /** Like read(), for all threads. */
   sum(): CounterValues<Names[number]> {
-    return this.read(...Array(this.#buffer.byteLength / recordBytes(this.#names)).keys());
+    const sums = this.#names.map((name) => [name, this.sumOf(name)]);
+    return Object.fromEntries(sums) as CounterValues<Names[number]>;
   }
 
   /** Returns the thread's record in shared memory, with the counters in the order of their names. */

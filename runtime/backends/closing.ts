@@ -82,7 +82,7 @@ const STREAM_POSITIONS_MIN = 512;
 export function prepareNextOpen({ client, compaction, hosted, largeViews, link }: Views): void {
   const { sequencer } = client.memory;
   // Write nothing if the disk rejects writes, or if this process has appended nothing.
-  if (sequencer.rejectReason() !== 0 || client.memory.counters.sum().appends === 0) return;
+  if (sequencer.rejectReason() !== 0 || client.memory.counters.sumOf('appends') === 0) return;
   function* prepare(): Procedure<void> {
     // The owner of a pool may have opened none of the objects that its threads have written.
     if (hosted.byId.size > 0 || largeViews.areStatesLarge)

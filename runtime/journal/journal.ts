@@ -48,6 +48,12 @@ const TIMER_SPACE = -3;
  */
 const FLUSH_MS = 30;
 /**
+ * A stand-in has no `durability: 'later'` to flush, so it checks less often whether callers are still
+ * writing. For the gain, together with the housekeeper's slow pace, see `tangolog bench overhead`, row
+ * "request".
+ */
+const STAND_IN_CHECK_MS = 250;
+/**
  * A batch is large if it has this share of the grant window, or this many bytes. The pause then drops to
  * BUSY_MS, and doubles with each later step. Otherwise a loop of 'later' changes would keep stopping at the
  * grant limit (the benchmark `durable-set`).
@@ -263,7 +269,10 @@ export class Journal implements Actor {
       this.#steps !== undefined && mark > this.#seenMark && !this.#hasRequests;
     this.#seenMark = mark;
     if (this.#steps !== undefined) evict(this.#client);
-    if (callersAreWriting && !this.#shrinking.isInProgress) return this.#pollIn(FLUSH_MS);
+    if (callersAreWriting && !this.#shrinking.isInProgress) {
+      const { memory, flight } = this.#client;
+      return this.#pollIn(memory.threads.hasStandIn(flight.thread) ? STAND_IN_CHECK_MS : FLUSH_MS);
+    }
     try {
       const wasAsked = this.#hasRequests;
       const steps = this.#tryLock(this.#client.membership.lives);

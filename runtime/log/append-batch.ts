@@ -231,8 +231,8 @@ class ChainWrite implements RequestHandler {
   }
 
   /**
-   * Turns the write into a UNIT_FORWARD, if the unit's thread also hosts the next replicas. That saves a round
-   * trip for each of them. For the gain, see `tangolog bench overhead`, row "transactions".
+   * Turns the write into a UNIT_FORWARD, if the unit's thread also hosts the next replicas. That saves a
+   * round trip for each of them. For the gain, see `tangolog bench overhead`, row "transactions".
    */
   #tryForward(message: Message, append: AppendOperation): boolean {
     const { membership, context } = this.#client;

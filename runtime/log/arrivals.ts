@@ -14,16 +14,18 @@ export class Arrivals {
 
   /**
    * Calls `listener` once, when there may be new entries. Check for entries once more AFTER this call. The
-   * caller also needs a timer, because a writer may die before it has notified the waiters.
+   * caller also needs a timer, because a writer may die before it has notified the waiters. Returns false,
+   * and does nothing, after end().
    *
    * @param wakeMask A mask of the streams to wait for (see ViewTable). Defaults to any append.
    */
-  listen(listener: () => void, wakeMask?: number): void {
-    if (this.#hasEnded) return;
+  readonly listen = (listener: () => void, wakeMask?: number): boolean => {
+    if (this.#hasEnded) return false;
     const wakeCount = this.#table.prepareToWait(wakeMask);
     this.#listeners.add(listener);
     if (!this.#isWaiting) void this.#wait(wakeCount);
-  }
+    return true;
+  };
 
   /** Calls the listeners, and ends this and all later waits, which would retain the log's memory. */
   end(): void {

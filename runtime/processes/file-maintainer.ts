@@ -68,8 +68,7 @@ export class FileMaintainer implements Actor {
         onChange();
       });
       // The 100 ms for this process's own changes must not depend on the file system's events.
-      if (this.#stopWatching !== undefined) client.arrivals.listen(onChange);
-      return this.#stopWatching !== undefined;
+      return this.#stopWatching !== undefined && client.arrivals.listen(onChange);
     };
     this.#dormancy = new Dormancy(listen, () => {
       this.#schedule(0);

@@ -8,7 +8,7 @@
  *   checkpointer  writes the sequencer's stream state to the log
  *   warmer        pre-faults memory before it is written
  *
- * The tasks share one timer, which slows down while the log does not change.
+ * The tasks share one timer, which slows down while the log does not change, or has no other threads.
  *
  * All tasks work on shared memory, through the housekeeper's own client. If the housekeeper dies, this work
  * is only delayed, and any other client can do the monitor's repairs.
@@ -72,10 +72,7 @@ export function housekeeperOn(on: ActorThread, task?: BackendTask): Housekeeper 
     parentPort?.postMessage(message);
   };
   const monitor = new Monitor({ client, thread: on.thread, onStalled });
-  return new Housekeeper(client, monitor, task, (onChange) => {
-    client.arrivals.listen(onChange);
-    return true;
-  });
+  return new Housekeeper(client, monitor, task, client.arrivals.listen);
 }
 
 export class Housekeeper implements Actor {
@@ -85,6 +82,8 @@ export class Housekeeper implements Actor {
   readonly #monitor: Monitor;
   readonly #dormancy: Dormancy;
   readonly #dormantMs: number;
+  /** Whether this is the owner's stand-in. No other thread exists then that could die or leave a hole. */
+  readonly #isAlone: boolean;
   #isScanWarm: boolean;
   #tickMs = Infinity;
 
@@ -93,12 +92,12 @@ export class Housekeeper implements Actor {
     client: LogClient,
     monitor: Monitor,
     backendTask?: BackendTask,
-    listen: (onChange: () => void) => boolean = () => false,
+    listen?: (onChange: () => void) => boolean,
   ) {
     this.#client = client;
     this.#monitor = monitor;
     this.#dormantMs = Math.min(DORMANT_MS, backendTask?.everyMs ?? Infinity);
-    this.#dormancy = new Dormancy(listen, () => {
+    this.#dormancy = new Dormancy(listen ?? (() => false), () => {
       this.#schedule(false);
       // This runs outside a poll of the host, which must learn of the timer.
       client.memory.threads.wake(client.flight.thread);
@@ -108,6 +107,7 @@ export class Housekeeper implements Actor {
     // Warming up saves the application's threads time, unless it runs in one of them.
     const isStandIn = client.memory.threads.hasStandIn(client.flight.thread);
     this.#isScanWarm = isStandIn;
+    this.#isAlone = isStandIn && listen !== undefined;
     const { isShared, hasWindow } = client.memory.sizes;
     const warming = {
       get everyMs() {
@@ -155,14 +155,19 @@ export class Housekeeper implements Actor {
     // Ignore a timer that an earlier one has replaced.
     if (nowMs < this.#tickMs) return;
     this.#tickMs = Infinity;
+    const isSlow = this.#dormancy.isDormant || this.#hasNothingToRepair;
     for (const task of this.#tasks) {
-      const everyMs = this.#dormancy.isDormant && !task.isAlwaysDue ? DORMANT_MS : task.everyMs;
+      const everyMs = isSlow && !task.isAlwaysDue ? DORMANT_MS : task.everyMs;
       if (task.isRunning || nowMs < (task.startedMs ?? -Infinity) + Math.max(everyMs, task.everyMs))
         continue;
       task.startedMs = nowMs;
       this.#run(task);
     }
-    this.#schedule(this.#dormancy.onRound(this.#state()));
+    this.#schedule(this.#hasNothingToRepair || this.#dormancy.onRound(this.#state()));
+  }
+
+  get #hasNothingToRepair(): boolean {
+    return this.#isAlone && this.#client.memory.layoutStore.newestEpoch() === 1;
   }
 
   /** Called when threads have joined or exited. Runs the monitor immediately. */

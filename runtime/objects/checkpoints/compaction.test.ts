@@ -11,7 +11,7 @@ function activeWriters() {
   const counts = { own: 0, appends: 1, played: 100 };
   const client = {
     counters: { get: () => counts.own },
-    memory: { counters: { sum: () => counts } },
+    memory: { counters: { sumOf: () => counts.appends } },
   };
   const others = new OtherWriters(client as unknown as LogClient, {
     playedBytes: () => counts.played,

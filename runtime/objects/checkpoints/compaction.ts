@@ -470,7 +470,7 @@ export class OtherWriters {
     const [last, wereActive] = [this.#lastPoll, this.areActive];
     const poll = {
       ownAppends: counters.get(Counter.APPENDS),
-      processAppends: memory.counters.sum().appends,
+      processAppends: memory.counters.sumOf('appends'),
       playedBytes: this.#views.playedBytes(),
     };
     this.#lastPoll = poll;

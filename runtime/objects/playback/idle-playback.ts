@@ -42,11 +42,7 @@ export class IdlePlayback {
   ) {
     this.#client = client;
     this.#views = views;
-    const listen = (onChange: () => void): boolean => {
-      client.arrivals.listen(onChange);
-      return true;
-    };
-    this.#dormancy = new Dormancy(listen, () => this.#pollIn(POLL_MS));
+    this.#dormancy = new Dormancy(client.arrivals.listen, () => this.#pollIn(POLL_MS));
   }
 
   /** Starts polling. Call it when the first object is opened. The timer does not keep the thread alive. */

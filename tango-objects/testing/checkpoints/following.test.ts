@@ -84,7 +84,7 @@ following('an idle thread does not fall far behind', async () => {
       return position;
     },
   };
-  const follower = new IdlePlayback({ ...client, arrivals: { listen: () => {} } }, views);
+  const follower = new IdlePlayback({ ...client, arrivals: { listen: () => true } }, views);
   follower.begin();
   await until('the views catch up', () => position > 0);
   follower.end();
@@ -212,11 +212,11 @@ following('a view that fails to catch up is not retried in a tight loop', async 
   };
   const views = { position: 0, isOpening: false, sync, maintain: () => {} };
   const failing = new IdlePlayback(
-    { tail: () => 1_000_000, arrivals: { listen: () => {} } },
+    { tail: () => 1_000_000, arrivals: { listen: () => true } },
     views,
   );
   const healthy = new IdlePlayback(
-    { tail: () => 0, arrivals: { listen: () => {} } },
+    { tail: () => 0, arrivals: { listen: () => true } },
     { ...views, maintain: () => void polls++ },
   );
   for (const playback of [failing, healthy]) playback.begin();

@@ -83,13 +83,7 @@ export const NOTICE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a revalidated lane accepts a change from a thread that has not revalidated',
     file: 'shared-memory/lane',
-    edits: [
-      [
-        'if (threads.notices() !== notices ||',
-        'if (threads.notices() !== (notices = this.#notices) ||',
-      ],
-      ['const notices = guard', 'let notices = guard'],
-    ],
+    edits: [['guard !== undefined && guard.notices !== notices', 'false']],
     seenBy: [TEST, 'the session has ended'],
   },
   {
