@@ -136,6 +136,7 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
     cleanups.push(() => link.leave());
     supervision.begin(system, link);
     link.client.startActors = () => void (system.isRequested(0) || system.startThreads());
+    link.client.startJournal = () => void link.prepareForLater();
     link.client.ownTables = () => (system.isRequested(0) ? undefined : tables);
     await standIns?.load(forBackendThread);
     if (!backend.startsEmpty) await link.run(continueLog(link.client));

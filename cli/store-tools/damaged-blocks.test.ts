@@ -3,6 +3,9 @@
  * then return all the data or a clear error. The code that reads the file gets every block in the long run,
  * in memory. The public calls, which take longer, get a selection. BLOCKS=1000 gives them every block too.
  */
+import { Random } from '../../actors/simulation/random.ts';
+import { SimulatedMachine } from '../../runtime/processes/testing/simulation/simulated-machine.ts';
+import { SimulatedDisk } from '../../runtime/store/testing/simulated-disk.ts';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -110,12 +113,9 @@ const FILE_READERS: Record<string, (store: StoreFile) => unknown> = {
   joining: (store) => {
     const sizes = { storageUnits: 1, replicas: 1, actorThreads: 1, attachMax: 1 };
     const { memory } = smallLog({ ...sizes, isKept: true, isShared: true });
-    const writeLock = {
-      tryLock: () => true,
-      unlock() {},
-      addWriter() {},
-      mayHaveWriters: () => true,
-    };
+    const machine = new SimulatedMachine(new SimulatedDisk(), new Random(1), { trace() {}, mark() {} });
+    const writeLock = machine.locks.accessOf(machine.newThread('owner'), store, 1);
+    writeLock.addWriter();
     let nowMs = 0;
     const member = new StoreMember({ store, memory, writeLock, now: () => (nowMs += 1000) });
     while (!member.tryJoin(() => 1));

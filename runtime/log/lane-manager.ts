@@ -148,6 +148,12 @@ export class LaneManager implements FastAppender {
     }
   }
 
+  /** Calls Lane.placeEncoded, reopening the lane if necessary. The thread must be in flight. */
+  placeEncoded(position: number, words: Int32Array, base: number, bytes: number): boolean {
+    if (this.#lane?.placeEncoded(position, words, base, bytes) === true) return true;
+    return this.#reopen()?.placeEncoded(position, words, base, bytes) ?? false;
+  }
+
   /** Checks all conditions and opens the lane. Returns undefined if something prevents appends. */
   #reopen(): Lane | undefined {
     const client = this.#client;

@@ -89,8 +89,13 @@ export interface SharedStoreCalls extends FastAppender {
    * @param check Called while no other process can append. If it throws, the append fails with its error.
    */
   append(entry: AppendRequest, completion: Completion<number>, check?: () => void): void;
-  /** Asks all other writers to wait until this thread has appended, but for at most `ms`. */
-  reserve(ms: number): Procedure<void>;
+  /**
+   * Asks all other writers to wait until this thread has appended, but for at most `ms`, or by default
+   * briefly. It may block for a few milliseconds. If that is not enough, it returns the steps of a longer wait,
+   * which ends without a reservation if a writer has stalled.
+   * @param meanwhile Called during the wait, after this process has received new entries.
+   */
+  reserve(ms?: number, meanwhile?: () => void): Procedure<void> | undefined;
   /** Ends the reservation if this thread has not used it. */
   cancelReservation(): void;
   /** Returns true if the process with this number is known to have closed the store or died. */
@@ -137,6 +142,8 @@ export abstract class LogAccess {
   isBlocked = false;
   /** Starts the actor threads, if this thread is the owner and runs their stand-ins. */
   startActors = (): void => {};
+  /** Like startActors(), but only for the journal and the housekeeper. */
+  startJournal = (): void => {};
   /** Returns the owner's tables, as long as the table registries have not been started. */
   ownTables = (): OwnTables | undefined => undefined;
   /**

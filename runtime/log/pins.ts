@@ -45,7 +45,7 @@ export function pinLog(
   const pins = pinsByClient.get(client);
   if (pins === undefined || signal?.aborted) return NO_PIN;
   // Other processes retain history only for a process whose heartbeats arrive.
-  if (client.memory.sizes.isShared) client.startActors();
+  if (client.memory.sizes.isShared) client.startJournal();
   return new OpenPin(pins, reader, position, signal);
 }
 

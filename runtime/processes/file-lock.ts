@@ -1,11 +1,10 @@
 /**
- * Takes the write lock of a shared store for one thread. The system's own wait for a lock has no timeout, and
- * would freeze the event loop for as long as the holder is stopped. So threads poll.
+ * Waits for the write lock of a shared store (page-lock.ts), and follows the file once it has the lock. The
+ * system's own wait for a lock has no timeout, and would freeze the event loop for as long as the holder is
+ * stopped. So threads poll.
  *
- * A transaction that has had a conflict can reserve the next batch, by storing a duration in the end mark
- * (batch.ts). Other writers then wait until that batch is written, or the duration has passed. A reservation
- * is advisory, and the lock is not held while it lasts. So a transaction function that hangs, or whose
- * process stops, delays other writers only for that duration.
+ * A reservation in the lock page does not reach the users of another page. So while there are several pages,
+ * a reservation that is not brief is stored in the end mark instead (batch.ts).
  */
 import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -15,94 +14,104 @@ import type { LogClient } from '../log/log-client.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { BatchCursor } from '../store/batch-cursor.ts';
 import { FROZEN_MS, isFrozen, type ProcessRecord } from '../store/process-files.ts';
+import { RESERVED_MS_MAX } from '../log/log-access.ts';
+import { BRIEF_MS, type PageLock } from './page-lock.ts';
+import type { StoreWriter } from './store-writer.ts';
 import type { StoreAccess } from './store-access.ts';
 
-/**
- * The pause between two attempts of tryLockBriefly(). It is longer under contention, so that each process
- * writes many batches in a row, and the other processes apply them in bulk.
- */
-const [NAP_MS, CONTENDED_NAP_MS] = [0.1, 0.4];
-/** The lock is contended if this thread has found it taken within this time. */
-const CONTENDED_MS = 3;
-/** tryLockBriefly() pauses for at most about this long. */
-const BLOCK_MS_MAX = 2;
 /** How often a change that a read is waiting for checks whether any process is frozen. */
 const FROZEN_POLL_MS = 50;
 
 /** What FileLock needs from SharedFileClient. */
 interface FollowedFile {
   readonly cursor: BatchCursor;
+  readonly pageLock: PageLock;
+  readonly writer: Pick<StoreWriter, 'writeEndMark'>;
   readonly isClosed: boolean;
   readonly hasJoined: boolean;
   readonly waitingReads: number;
   trySync(): boolean;
   tryRecordProcess(): boolean;
+  tryWithLock(action: () => void): boolean;
+  failure(error: unknown, state: string): TangoError;
 }
 
 export class FileLock {
-  /** The number of the batch whose end mark holds this thread's reservation, or -1. */
-  reservedAt = -1;
   readonly #client: LogClient;
   readonly #access: StoreAccess;
+  readonly #lock: PageLock;
   readonly #file: FollowedFile;
+  /** The number of the batch whose end mark holds this thread's reservation, or -1. */
+  #reservedAt = -1;
   /** The number of the last batch when this thread first had to wait after that batch, and the time then. */
   #waitingAt = -1;
   #waitingSinceMs = 0;
   #triedMs = 0;
   #checkedMs = 0;
-  #napEndedMs = Number.NEGATIVE_INFINITY;
+  /** The number of the last batch when this thread last blocked in vain. */
+  #blockedAt = -1;
 
   constructor(client: LogClient, access: StoreAccess, file: FollowedFile) {
     this.#client = client;
     this.#access = access;
+    this.#lock = file.pageLock;
     this.#file = file;
   }
 
   /**
    * Takes the lock and follows the file to its end. Returns false, without the lock, if that is not possible
-   * at once, or if another thread has reserved the next batch. Throws if the log accepts no more changes.
+   * at once, or if another thread has a reservation. Throws if the log accepts no more changes.
    */
   tryLock(): boolean {
     const file = this.#file;
     const { sequencer, storeProgress } = this.#client.memory;
     if (file.isClosed) throw diskError(JOURNAL_ENDED, 'nothing was changed');
     // The sessions of a process that writes depend on its heartbeats, even while the owner is blocked.
-    this.#client.startActors();
-    if (!file.hasJoined || !this.#access.tryLock()) return false;
+    this.#client.startJournal();
+    if (!file.hasJoined || !this.#tryPageLock()) return false;
     let isReady = false;
     try {
       // Check AFTER taking the lock: the owner sets the reason, and THEN takes the lock for its last sync.
       const reason = sequencer.rejectReason();
       if (reason !== 0) throw diskError(reason, 'nothing was changed');
       storeProgress?.setHolding(file.cursor.last.checksum | 1);
-      isReady = file.trySync() && !this.#isReservedByOther() && file.tryRecordProcess();
+      const isAtEnd = this.#lock.isUnchanged || file.trySync();
+      isReady = isAtEnd && !this.#isReservedByOther() && file.tryRecordProcess();
     } finally {
       if (!isReady) this.unlock();
     }
     return isReady;
   }
 
-  /** Like tryLock(), but blocks the thread for a millisecond or two if the lock is taken. */
+  /** Like tryLock(), but blocks the thread for a few milliseconds if the lock is taken. */
   tryLockBriefly(): boolean {
-    if (this.tryLock()) return true;
-    // Do not block in a flight, which would delay a reconfiguration. Nor block if this thread has already had
-    // to wait since the last batch, because the lock may then stay unavailable for long.
-    if (this.#client.flight.depth > 0 || this.#waitingAt === this.#file.cursor.last.number)
-      return false;
-    const nowMs = this.#client.context.now();
-    const napMs = nowMs - this.#napEndedMs < CONTENDED_MS ? CONTENDED_NAP_MS : NAP_MS;
-    for (let blockedMs = 0; blockedMs < BLOCK_MS_MAX; blockedMs += napMs) {
-      this.#access.nap(napMs);
-      this.#napEndedMs = this.#client.context.now();
-      // Follow the file now, so that less is left to do with the lock.
-      if (this.#file.trySync() && !this.#isReservedByOther() && this.tryLock()) return true;
-    }
-    return false;
+    return this.tryLock() || this.#retryBriefly(() => !this.#isReservedByOther() && this.tryLock());
   }
 
   unlock(): void {
     this.#client.memory.storeProgress?.setHolding(0);
-    this.#access.unlock();
+    this.#lock.unlock();
+  }
+
+  /** See SharedStoreCalls.reserve(). */
+  reserve(ms: number, meanwhile: () => void): Procedure<void> | undefined {
+    if (this.#tryReserve(ms)) return undefined;
+    const attempt = (): boolean => {
+      meanwhile();
+      return this.#tryReserve(ms);
+    };
+    return this.#retryBriefly(attempt) ? undefined : this.#waitToReserve(attempt);
+  }
+
+  cancelReservation(): void {
+    const { cursor, writer } = this.#file;
+    this.#lock.cancel();
+    if (this.#reservedAt !== cursor.last.number) return;
+    // If this fails, the reservation expires by itself.
+    this.#file.tryWithLock(() => {
+      if (this.#reservedAt === cursor.last.number) writer.writeEndMark();
+    });
+    this.#reservedAt = -1;
   }
 
   /** Waits for the lock, and calls `action` with it. Throws ERR_TIMEOUT, or like tryLock(). */
@@ -118,9 +127,48 @@ export class FileLock {
     }
   }
 
+  #tryPageLock(): boolean {
+    try {
+      return this.#lock.tryLock();
+    } catch (error) {
+      throw this.#file.failure(error, 'nothing was changed');
+    }
+  }
+
+  #tryReserve(ms: number): boolean {
+    if (ms <= BRIEF_MS || this.#lock.isAlone) return this.#lock.tryReserve(ms);
+    const { cursor, writer } = this.#file;
+    return this.#file.tryWithLock(() => {
+      writer.writeEndMark(Math.ceil(ms));
+      this.#reservedAt = cursor.last.number;
+    });
+  }
+
+  /** Gives up if no thread can write. The transaction may only read, and otherwise its append reports that. */
+  *#waitToReserve(attempt: () => boolean): Procedure<void> {
+    const file = this.#file;
+    const [deadline, backoff] = [new Deadline(this.#client), new RepairBackoff(this.#client)];
+    while (!deadline.passed && this.#waitedMs() <= RESERVED_MS_MAX && !this.#lock.isStalled) {
+      if (this.#client.memory.sequencer.rejectReason() !== 0) return;
+      yield* backoff.pause();
+      if (file.trySync() && attempt()) return;
+    }
+  }
+
+  #retryBriefly(attempt: () => boolean): boolean {
+    const file = this.#file;
+    // Do not block in a flight, which would delay a reconfiguration. Nor block again if nothing has been
+    // written since the last time, because the lock may then stay unavailable for long.
+    if (this.#client.flight.depth > 0 || this.#blockedAt === file.cursor.last.number) return false;
+    // Follow the file now, so that less is left to do with the lock.
+    if (this.#lock.retryBriefly(() => file.trySync() && attempt())) return true;
+    this.#blockedAt = file.cursor.last.number;
+    return false;
+  }
+
   #isReservedByOther(): boolean {
     const { reservedMs = 0, last } = this.#file.cursor;
-    return reservedMs > 0 && last.number !== this.reservedAt && this.#waitedMs() < reservedMs;
+    return reservedMs > 0 && last.number !== this.#reservedAt && this.#waitedMs() < reservedMs;
   }
 
   /** Returns how long this thread has been trying for the lock since the last batch was written. */

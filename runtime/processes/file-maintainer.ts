@@ -4,7 +4,8 @@
  * meanwhile, and does the upkeep that no caller should wait for:
  *
  *   follow    applies other processes' batches and trims, syncs, and evicts positions from memory
- *   maintain  grows and shrinks the file, repairs the end mark, and checkpoints the stream state
+ *   maintain  grows and shrinks the file, claims it for the lock page, repairs the end mark, and checkpoints
+ *             the stream state
  *
  * It keeps no state that matters, so a replacement simply starts again.
  */
@@ -28,6 +29,7 @@ import { GrowthLimit } from '../store/growth-limit.ts';
 import { type SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { ShrinkSchedule } from '../store/shrinking.ts';
 import { evict } from '../store/window.ts';
+import type { PageLock } from './page-lock.ts';
 import { SharedFileClient } from './shared-file-client.ts';
 import { openStoreAccess, type SharedStoreLocation, type StoreAccess } from './store-access.ts';
 
@@ -42,12 +44,15 @@ export class FileMaintainer implements Actor {
   readonly role = 'journal';
   readonly #client: LogClient;
   readonly #file: SharedFileClient;
+  readonly #lock: PageLock;
   readonly #trims: PendingTrims;
   readonly #space: StoreSpace;
   readonly #requests: RequestHead[] = [];
   readonly #reply = new Message();
   /** The storage units have dropped every position below this mark. */
   #dropped = 0;
+  /** The position after the last batch in the previous round. */
+  #seenMark = Number.POSITIVE_INFINITY;
   #isCheckpointing = false;
   readonly #dormancy: Dormancy;
   #stopWatching: (() => void) | undefined;
@@ -57,6 +62,7 @@ export class FileMaintainer implements Actor {
   constructor(client: LogClient, file: SharedFileClient, access: StoreAccess) {
     this.#client = client;
     this.#file = file;
+    this.#lock = file.pageLock;
     this.#trims = new PendingTrims(client);
     this.#space = new StoreSpace(client, file, access);
     const listen = (onChange: () => void): boolean => {
@@ -170,8 +176,11 @@ export class FileMaintainer implements Actor {
     const client = this.#client;
     const file = this.#file;
     const { sequencer } = client.memory;
+    // Look at the file itself, so that damage is noticed.
+    this.#lock.forgetVersion();
     yield* file.sync();
     if (file.isClosed) return;
+    this.#updateClaim();
     this.#applyTrims();
     file.tryWrite();
     file.markDurable();
@@ -190,6 +199,18 @@ export class FileMaintainer implements Actor {
     const mark = sequencer.memoryMark();
     if (mark > this.#dropped) yield* dropFromUnits(client, mark);
     this.#dropped = mark;
+  }
+
+  /**
+   * Claims the store while it is being written. An idle store has no claim, so that a process with another
+   * page can join even if all running processes are frozen.
+   */
+  #updateClaim(): void {
+    const { mark } = this.#file.cursor;
+    const isWanted = mark > this.#seenMark && this.#lock.isAlone;
+    this.#seenMark = mark;
+    if (this.#lock.differsFromClaim(isWanted))
+      this.#file.tryWithLock(() => this.#lock.setClaim(isWanted), true);
   }
 
   /** Applies the store's trims. Holds and pins of this process defer them, unless the log is too large. */
@@ -344,7 +365,7 @@ class StoreSpace {
           this.#shrinking.failed();
           throw error;
         }
-      });
+      }, true);
     }
   }
 }

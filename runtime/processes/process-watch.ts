@@ -56,6 +56,7 @@ export function recordOf(
     leaseMs: sessionTimeoutMs + 1.5 * intervalMsOf(sessionTimeoutMs),
     trimMark,
     blocksWriters: false,
+    page: location.page,
   };
 }
 

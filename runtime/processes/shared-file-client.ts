@@ -3,11 +3,11 @@
  * and this process's memory only follows the file.
  *
  *   append   take the write lock ──▶ follow the file ──▶ write a batch ──▶ apply it ──▶ release the lock
- *   read     follow the file, which takes one system call if nothing is new
+ *   read     follow the file, unless the lock page shows that nothing is new
  *   flush    sync the file, without the lock
  *
  * A thread holds the write lock only within one synchronous call that runs no application code, and never
- * waits for another thread meanwhile. The system releases the lock if the thread or its process dies.
+ * waits for another thread meanwhile. If the thread or its process dies, another takes the lock from it.
  */
 
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
@@ -31,7 +31,6 @@ import { diskError } from '../log/disk-error.ts';
 import { type InlineSync, untilTrimsDurable, wakeJournal } from '../log/durable-results.ts';
 import {
   type AppendRequest,
-  RESERVED_MS_MAX,
   type SharedStoreCalls,
   type Upstream,
 } from '../log/log-access.ts';
@@ -40,10 +39,13 @@ import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { Queue } from '../log/queue.ts';
 import { TimeSlice } from '../log/time-slices.ts';
+import { BATCH_HEADER_BYTES } from '../store/batch.ts';
+import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { BatchCursor } from '../store/batch-cursor.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { StoreReplaced } from '../store/segment-writer.ts';
 import { FileLock } from './file-lock.ts';
+import { BRIEF_MS, type PageLock } from './page-lock.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreFollower } from './store-follower.ts';
 import { StoreMember } from './store-member.ts';
@@ -53,6 +55,7 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
   readonly sharedStore: SharedStoreCalls = this;
   readonly cursor: BatchCursor;
   readonly writer: StoreWriter;
+  readonly pageLock: PageLock;
   isClosed = false;
   waitingReads = 0;
   kick = (): void => {};
@@ -79,6 +82,7 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     for (const descriptor of access.descriptors ?? [])
       memory.descriptors?.add(client.incarnation, descriptor);
     this.cursor = cursor;
+    this.pageLock = access.newLock();
     this.writer = new StoreWriter({
       store,
       cursor,
@@ -117,8 +121,12 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
 
   trySync(): boolean {
     if (this.isClosed || !this.hasJoined || this.#isOverwritten) return true;
+    const lock = this.pageLock;
     try {
-      return this.#follower.tryFollow();
+      if (!lock.beginRead()) return true;
+      const isAtEnd = this.#follower.tryFollow();
+      if (isAtEnd) lock.endRead();
+      return isAtEnd;
     } catch (error) {
       const failure = this.failure(error, 'the store cannot be read');
       this.#isOverwritten = error instanceof StoreReplaced;
@@ -209,27 +217,25 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     this.#client.counters.add(Counter.TRIMS);
   }
 
-  *reserve(ms: number): Procedure<void> {
-    yield* this.#lock.withLock(() => {
-      this.#write(() => this.writer.writeEndMark(Math.min(Math.ceil(ms), RESERVED_MS_MAX)));
-      this.#lock.reservedAt = this.cursor.last.number;
-    });
+  reserve(ms = BRIEF_MS, meanwhile = (): void => {}): Procedure<void> | undefined {
+    return this.#lock.reserve(ms, meanwhile);
   }
 
   cancelReservation(): void {
-    const lock = this.#lock;
-    if (lock.reservedAt !== this.cursor.last.number) return;
-    // If this fails, the reservation expires by itself.
-    this.tryWithLock(() => {
-      if (lock.reservedAt === this.cursor.last.number) this.writer.writeEndMark();
-    });
-    lock.reservedAt = -1;
+    this.#lock.cancelReservation();
   }
 
-  /** Calls `action` with the write lock, and returns false if the lock is taken or if `action` fails. */
-  tryWithLock(action: () => void): boolean {
+  /**
+   * Calls `action` with the write lock, and returns false if the lock is taken or if `action` fails.
+   * @param mayBlock Whether to wait briefly for the lock, which busy writers rarely leave free.
+   */
+  tryWithLock(action: () => void, mayBlock = false): boolean {
+    const lock = this.#lock;
     try {
-      if (!this.#lock.tryLock()) return false;
+      if (!(mayBlock ? this.#client.outsideFlight(() => lock.tryLockBriefly()) : lock.tryLock())) {
+        this.pageLock.cancel();
+        return false;
+      }
       try {
         this.#write(action);
         return true;
@@ -298,6 +304,7 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     if (this.isClosed) return;
     this.isClosed = true;
     this.#watcher.close();
+    this.pageLock.cancel();
     this.#client.memory.descriptors?.take(this.#client.incarnation);
     this.#access.close();
   }
@@ -388,17 +395,10 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
           this.#streamHeaders,
           i * sequencer.headerWords,
         );
-      const entry = {
-        payload,
-        streams,
-        kind,
-        sequence: client.nextSequence(),
-        writer: client.incarnation,
-      };
       const header = {
         position,
-        writerThread: entry.writer,
-        writerSequence: entry.sequence,
+        writerThread: client.incarnation,
+        writerSequence: client.nextSequence(),
         payloadBytes: payload.length,
         streamCount: streams.length,
         epoch: client.map.epoch,
@@ -418,11 +418,13 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
         throw this.failure(error, 'nothing was changed');
       }
       isIntact = false;
-      follower.place(position, entry, this.#streamHeaders);
+      const { words, bytes } = writer.batch;
+      follower.place(position, words, BATCH_HEADER_BYTES / WORD_BYTES, bytes - BATCH_HEADER_BYTES);
       isIntact = true;
     } finally {
       follower.unlock(isIntact);
     }
+    this.pageLock.wroteAtEnd(cursor.offset);
     follower.publish();
     client.counters.add(Counter.APPENDS);
     client.counters.add(Counter.APPENDED_BYTES, payload.length);
@@ -462,9 +464,10 @@ class AppendQueue {
   add(request: AppendRequest, completion: Completion<Position>, check?: () => void): void {
     const client = this.#client;
     const entry = {
-      ...request,
       payload: new Uint8Array(request.payload),
       streams: Array.from(request.streams),
+      kind: request.kind,
+      urgent: request.urgent,
     };
     const bytes = client.space.footprint(entry.payload.length, entry.streams.length);
     client.space.inFlight += bytes;

@@ -1,8 +1,7 @@
 /**
- * Opens and closes a store that processes share, for the log's owner. Processes open the store one at a
- * time, under the directory's lock:
+ * Opens and closes a store that processes share, for the log's owner. 
  *
- *   the first process   recovers, creates or resizes the store, exactly as without `processes`
+ *   the first process   locks the directory, and recovers, creates or resizes the store as without `processes`
  *   a later process     finds the end of the store without stopping the others, and changes no size
  *   both                enter the roster with a new process number, and write a batch that records it
  *
@@ -25,14 +24,18 @@ import type { FoundBatch } from '../store/batch.ts';
 import { busyError } from '../store/directory-holder.ts';
 import { DiskStore, type Recovered } from '../store/disk-store.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
+import { checkNotMoved } from '../store/moved-store.ts';
 import { FROZEN_MS, ProcessFile, readProcesses } from '../store/process-files.ts';
 import { NO_JOINING } from '../store/process-roster.ts';
 import { directoryError, type StoreDirectory, waitForDirectory } from '../store/store-directory.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
-import { openWriteLock, type StoreLock, type WriteLock } from '../store/store-lock.ts';
+import { hasUsers, type PageName } from '../store/page-users.ts';
+import { createPage, type MappedPage, openPage, privatePage } from './page-mapping.ts';
+import { hasByteRanges } from '../store/system-lock.ts';
+import type { StoreLock } from '../store/store-lock.ts';
 import { blockedError } from './file-lock.ts';
 import { ProcessWatch, recordOf } from './process-watch.ts';
-import type { SharedStoreLocation } from './store-access.ts';
+import { type OpenWriteLock, openWriteLock, type SharedStoreLocation } from './store-access.ts';
 import { nextProcessNumber, StoreMember, setProcessNumber } from './store-member.ts';
 
 /** How long close() waits for the write lock. Without the lock, it only flushes the file. */
@@ -49,7 +52,9 @@ export class SharedStore {
   #calledMs = 0;
   /** The `signal` option of open(). It ends the wait in #join(). */
   #signal: AbortSignal | undefined;
-  #writeLock: WriteLock | undefined;
+  #writeLock: OpenWriteLock | undefined;
+  /** The lock page that #openWriteLock() has mapped. */
+  #page: PageName | undefined;
   /** Set once this process has begun to join. */
   #member: StoreMember | undefined;
 
@@ -67,7 +72,7 @@ export class SharedStore {
       path,
       options,
       false,
-      async () => (directory = await waitForDirectory(path, ['join'], options.signal)),
+      async () => (directory = await waitForDirectory(path, ['join'], { signal: options.signal, isJoinEnough: true })),
     );
     assert(directory !== undefined, 'the directory is locked');
     const store = new SharedStore(disk, directory);
@@ -109,7 +114,7 @@ export class SharedStore {
       } finally {
         watch.close();
       }
-      if (this.#joined !== undefined) await lock.releaseDirectory();
+      if (this.#isFirst && this.#joined !== undefined) await lock.releaseDirectory();
       return { ...recovered, ms: performance.now() - startedMs };
     } catch (error) {
       throw directoryError(path, error);
@@ -183,6 +188,7 @@ export class SharedStore {
 
   async #loadAsFirst(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const recovered = await this.#disk.fill(memory, options);
+    await this.#openWriteLock();
     const location = this.#writeFirstRecord(options, {
       threads: memory.threads.lastIncarnation(),
       trimMark: memory.sequencer.trimMark(),
@@ -195,6 +201,9 @@ export class SharedStore {
 
   async #loadAsLater(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const { roster, directoryId } = this.#lock;
+    await this.#openWriteLock();
+    // The write lock orders the rest, so other processes can open the store at the same time.
+    await this.#directory.lock.releaseDirectory();
     // Write the process record under the write lock, so that no segment above its trim mark is reused later.
     const member = await this.#join(memory, (last) => {
       // Write the record BEFORE entering, so that no process reads that of an earlier holder of the number.
@@ -202,6 +211,7 @@ export class SharedStore {
       if (!roster.tryEnter(location.process, directoryId)) return undefined;
       // Check AFTER entering: a migration forbids joining, and THEN lists the processes.
       if (roster.isAlive(NO_JOINING)) throw busyError({}, location.directory);
+      checkNotMoved(this.#directory.folder, location.directory);
       this.location = location;
       return location.process;
     });
@@ -217,7 +227,7 @@ export class SharedStore {
     const { file: log, identity, roster, directoryId } = this.#lock;
     for (const taken = new Set(roster.list()); ; ) {
       const process = nextProcessNumber(last.threads, taken);
-      const location = { directory, directoryId, file: identity, process, openedAt: Date.now() };
+      const location = { directory, directoryId, file: identity, process, openedAt: Date.now(), page: this.#page };
       let file: ProcessFile | undefined;
       try {
         ProcessFile.reuse(directory, process, taken);
@@ -236,10 +246,25 @@ export class SharedStore {
     }
   }
 
-  async #openWriteLock(): Promise<WriteLock> {
+  async #openWriteLock(): Promise<OpenWriteLock> {
+    if (this.#writeLock !== undefined) return this.#writeLock;
     const { file, directoryId } = this.#lock;
-    this.#writeLock ??= await openWriteLock(file, { directory: this.#directory.path, directoryId });
-    return this.#writeLock;
+    const mapped = this.#mapPage();
+    const location = { directory: this.#directory.path, directoryId };
+    this.#page = mapped.name;
+    return (this.#writeLock = await openWriteLock(file, this.#store, location, mapped));
+  }
+
+  /** Maps the lock page of another process, or else a new page. */
+  #mapPage(): MappedPage {
+    const { file, identity, roster } = this.#lock;
+    if (!hasByteRanges(file.fd)) return privatePage();
+    const store = { directory: this.#directory.path, file: identity };
+    for (const { page } of this.#isFirst ? [] : readProcesses(store, roster)) {
+      const mapped = page && openPage(page);
+      if (mapped !== undefined) return mapped;
+    }
+    return createPage((token) => hasUsers(file.fd, token, token + 1));
   }
 
   /** Waits for the write lock, and joins the store. See StoreMember.tryJoin(). */

@@ -17,7 +17,11 @@ import type { ProcessRoster } from '../store/process-roster.ts';
 import { succeeds } from '../store/side-files.ts';
 import { directoryError } from '../store/store-directory.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
-import { lockShared, openWriteLock, replacedError, type WriteLock } from '../store/store-lock.ts';
+import { lockShared, openSystemWriteLock, replacedError, type SystemWriteLock, usePage } from '../store/store-lock.ts';
+import type { PageName } from '../store/page-users.ts';
+import { PageLock } from './page-lock.ts';
+import { type MappedPage, openPage, privatePage } from './page-mapping.ts';
+import { performance } from '../../shared-memory/real-time.ts';
 import { readHeader } from '../store/store-shape.ts';
 import { unlockAndClose } from '../store/system-lock.ts';
 
@@ -32,15 +36,21 @@ export interface SharedStoreLocation extends StoreLocation {
   readonly directoryId: number;
   /** An open file for the housekeeper, which may start after the process has dropped its privileges. */
   readonly spareDescriptor?: number;
+  /** The lock page of this process, unless it cannot share one. */
+  readonly page?: PageName | undefined;
 }
 
-export interface StoreAccess extends Omit<WriteLock, 'descriptor' | 'close'> {
+/** A thread's access to the write lock. */
+export interface WriteAccess extends Pick<SystemWriteLock, 'addWriter' | 'mayHaveWriters'> {
+  /** Each cursor needs a lock object of its own, because that remembers how far the file has been read. */
+  newLock(): PageLock;
+}
+
+export interface StoreAccess extends WriteAccess {
   readonly store: StoreFile;
   readonly isCurrentFile: FileCheck;
   /** The descriptors that close() closes. See descriptor-table.ts. */
   readonly descriptors?: readonly number[];
-  /** Blocks the thread for about `ms`, without using a core. */
-  nap(ms: number): void;
   /**
    * Appends zeros until the store's file has `bytes`. It never overwrites anything, so it needs no lock. Does
    * nothing unless the access was opened with `mayGrow`.
@@ -73,7 +83,7 @@ export async function openStoreAccess(
   const opened = async (path: string, flags: string): Promise<FileHandle> =>
     handles[handles.push(await open(path, flags)) - 1];
   let roster: ProcessRoster | undefined;
-  let writeLock: WriteLock | undefined;
+  let writeLock: OpenWriteLock | undefined;
   const close = (): void => {
     succeeds(() => roster?.close());
     writeLock?.close().catch(() => {});
@@ -86,18 +96,18 @@ export async function openStoreAccess(
     if (dev !== location.file.dev || ino !== location.file.ino) throw replacedError(directory);
     roster = rosterOn(log.fd);
     if (!(await lockShared(log)) || !roster.attach(location.process)) throw closedError();
-    writeLock = await openWriteLock(log, location);
-    const appender = mayGrow ? await opened(path, 'a') : undefined;
     const file = diskFileOn(log.fd, directory);
+    const store = { file, shape: readHeader(file, STORE_NAME).shape };
+    const mapped = (location.page && openPage(location.page)) ?? privatePage();
+    writeLock = await openWriteLock(log, store, location, mapped);
+    const appender = mayGrow ? await opened(path, 'a') : undefined;
     return {
-      store: { file, shape: readHeader(file, STORE_NAME).shape },
+      store,
       isCurrentFile: fileCheck(path, location.file),
       descriptors: [...new Set([...handles.map(({ fd }) => fd), writeLock.descriptor])],
-      tryLock: writeLock.tryLock,
-      unlock: writeLock.unlock,
+      newLock: writeLock.newLock,
       addWriter: writeLock.addWriter,
       mayHaveWriters: writeLock.mayHaveWriters,
-      nap,
       growTo: (bytes) => {
         for (let missing = 1; appender && missing > 0; ) {
           missing = bytes - fstatSync(appender.fd).size;
@@ -122,6 +132,35 @@ export async function openStoreAccess(
   } catch (error) {
     close();
     throw directoryError(directory, error);
+  }
+}
+
+export interface OpenWriteLock extends WriteAccess, Pick<SystemWriteLock, 'descriptor' | 'close'> {}
+
+/** Returns the write lock for a thread that has the store's file open as `log`. It takes over `mapped`. */
+export async function openWriteLock(
+  log: FileHandle,
+  store: StoreFile,
+  location: Pick<SharedStoreLocation, 'directory' | 'directoryId'>,
+  { page, unmap }: MappedPage,
+): Promise<OpenWriteLock> {
+  let systemLock: SystemWriteLock | undefined;
+  try {
+    const system = (systemLock = await openSystemWriteLock(log, location));
+    const users = await usePage(log, page, location.directory);
+    const now = (): number => performance.now();
+    const newLock = () => new PageLock({ page, users, systemLock: system, store, now, nap });
+    const close = async (): Promise<void> => {
+      unmap();
+      users.leave();
+      await system.close();
+    };
+    const { descriptor, addWriter, mayHaveWriters } = system;
+    return { newLock, descriptor, addWriter, mayHaveWriters, close };
+  } catch (error) {
+    unmap();
+    await systemLock?.close();
+    throw error;
   }
 }
 

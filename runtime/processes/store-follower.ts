@@ -14,12 +14,11 @@ import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import * as layout from '../../shared-memory/entry-layout.ts';
-import type { PlacedEntry } from '../../shared-memory/lane.ts';
 import { processOf } from '../../shared-memory/process-table.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import { streamOfHeader } from '../../shared-memory/stream-header.ts';
 import { WAKE_ON_LOG, WAKE_STREAM_BITS } from '../../shared-memory/view-table.ts';
-import { joinWords, WORD_BYTES } from '../../shared-memory/words.ts';
+import { WORD_BYTES } from '../../shared-memory/words.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { DIRECTORY_ID } from '../objects/base/checkpoint-index.ts';
@@ -43,12 +42,12 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
   readonly #cursor: BatchCursor;
   /** Makes the file durable. */
   readonly #syncFile: () => void;
-  /** The current entry's stream headers from the file, and scratch space for the sequencer's headers. */
-  readonly #headers: Int32Array;
+  /** The current entry's streams, and scratch space for the sequencer's headers. */
+  readonly #streams = Array.from({ length: STREAMS_PER_ENTRY_MAX }, () => 0);
   readonly #grantedHeaders: Int32Array;
-  /** The batch in progress, and the words of the buffer that holds it. */
+  /** The batch in progress, and the reader that holds it. */
   #batch!: FoundBatch;
-  #words: Int32Array = new Int32Array(0);
+  #reader!: BatchReader;
   /** The wake-up mask (see ViewTable) of the entries that were applied since the last wake-up. */
   #news = 0;
 
@@ -59,8 +58,7 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
     this.#progress = storeProgress;
     this.#cursor = cursor;
     this.#syncFile = syncFile;
-    this.#headers = new Int32Array(STREAMS_PER_ENTRY_MAX * sequencer.headerWords);
-    this.#grantedHeaders = new Int32Array(this.#headers.length);
+    this.#grantedHeaders = new Int32Array(STREAMS_PER_ENTRY_MAX * sequencer.headerWords);
   }
 
   /**
@@ -71,7 +69,8 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
   tryFollow(): boolean {
     const cursor = this.#cursor;
     const { sequencer } = this.#client.memory;
-    let [tail, isUnrecorded] = [0, false];
+    let tail = 0;
+    let isUnrecorded = false;
     if (cursor.last.number === 0 || !sequencer.isTail(cursor.mark)) {
       isUnrecorded = this.#progress.unrecordedProcess() !== 0;
       tail = sequencer.tail();
@@ -121,28 +120,6 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
     this.#client.exit();
   }
 
-  /** Applies an entry that is in the file at `position`, which is the tail. Needs the sequencer's lock. */
-  place(position: Position, entry: PlacedEntry, streamHeaders: Int32Array): void {
-    const { lanes, memory, space } = this.#client;
-    const { sequencer } = memory;
-    const { streams } = entry;
-    if (streams.length > 0 && !sequencer.hasCapacityForAll(streams, streams.length)) {
-      const text = 'this process has reached the maximum number of streams; open the log again';
-      throw new TangoError('ERR_TOO_MANY_STREAMS', text);
-    }
-    this.#news |= WAKE_ON_LOG;
-    for (let i = 0; i < streams.length; i++) {
-      this.#news |= 1 << (streams[i] % WAKE_STREAM_BITS);
-      if (streams[i] === DIRECTORY_ID) this.#mayHaveDropped(position + 1);
-    }
-    if (!lanes.place(position, entry, streamHeaders)) this.#evictBelow(position + 1);
-    // The only system entries in a store are checkpoints of the stream state. One process's is enough.
-    if (entry.kind === layout.EntryKind.SYSTEM) sequencer.raiseCheckpointPosition(position);
-    const granted = sequencer.grantNext(streams, streams.length, this.#grantedHeaders);
-    assert(granted === position, 'only the holder of the lock advances the tail');
-    space.add(BATCH_HEADER_BYTES + entry.payload.length, streams.length);
-  }
-
   /** Applies the header fields of a batch. Several threads may do so for the same batch, in any order. */
   applyHeader(batch: FoundBatch, previous: FoundBatch): void {
     const { sequencer, processes, views } = this.#client.memory;
@@ -174,6 +151,7 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
   visit(batch: FoundBatch, reader: BatchReader, at: number): boolean {
     this.applyHeader(batch, this.#cursor.last);
     this.#batch = batch;
+    this.#reader = reader;
     if (batch.positions === 0) {
       reader.records(at, batch, this);
       return true;
@@ -217,32 +195,37 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
 
   // The methods of RecordVisitor.
 
-  entry(position: Position, from: Uint8Array, offset: number): void {
-    const { sequencer } = this.#client.memory;
+  /** Applies an entry of the file, unless this process has it already. Needs the sequencer's lock. */
+  entry(position: Position, _from: Uint8Array, offset: number, bytes: number): void {
+    this.place(position, this.#reader.words, offset / WORD_BYTES, bytes);
+  }
+
+  /** Like entry(), for an entry at word `base` of `words`. */
+  place(position: Position, words: Int32Array, base: number, bytes: number): void {
+    const { lanes, memory, space } = this.#client;
+    const { sequencer } = memory;
     if (!sequencer.isTail(position)) return;
-    if (this.#words.buffer !== from.buffer)
-      this.#words = new Int32Array(from.buffer, from.byteOffset);
-    const words = this.#words;
-    const base = offset / WORD_BYTES;
     const countWord = words[base + layout.STREAM_COUNT_WORD];
-    const headersWords = (countWord & layout.STREAM_COUNT_MASK) * sequencer.headerWords;
-    const streams: number[] = [];
-    for (let i = 0; i < headersWords; i++) {
-      this.#headers[i] = words[base + layout.ENTRY_HEADER_WORDS + i];
-      if (i % sequencer.headerWords === 0) streams.push(streamOfHeader(this.#headers, i));
+    const count = countWord & layout.STREAM_COUNT_MASK;
+    const streams = this.#streams;
+    this.#news |= WAKE_ON_LOG;
+    for (let i = 0; i < count; i++) {
+      const stream = streamOfHeader(words, base + layout.ENTRY_HEADER_WORDS + i * sequencer.headerWords);
+      streams[i] = stream;
+      this.#news |= 1 << (stream % WAKE_STREAM_BITS);
+      if (stream === DIRECTORY_ID) this.#mayHaveDropped(position + 1);
     }
-    const start = offset + layout.payloadOffset(headersWords);
-    const entry = {
-      payload: from.subarray(start, start + words[base + layout.PAYLOAD_BYTES_WORD]),
-      streams,
-      kind: (countWord >>> layout.ENTRY_KIND_SHIFT) as layout.EntryKind,
-      sequence: joinWords(
-        words[base + layout.WRITER_SEQUENCE_LOW_WORD],
-        words[base + layout.WRITER_SEQUENCE_HIGH_WORD],
-      ),
-      writer: words[base + layout.WRITER_THREAD_WORD],
-    };
-    this.place(position, entry, this.#headers);
+    if (!sequencer.hasCapacityForAll(streams, count)) {
+      const text = 'this process has reached the maximum number of streams; open the log again';
+      throw new TangoError('ERR_TOO_MANY_STREAMS', text);
+    }
+    if (!lanes.placeEncoded(position, words, base, bytes)) this.#evictBelow(position + 1);
+    // The only system entries in a store are checkpoints of the stream state. One process's is enough.
+    if (countWord >>> layout.ENTRY_KIND_SHIFT === layout.EntryKind.SYSTEM)
+      sequencer.raiseCheckpointPosition(position);
+    const granted = sequencer.grantNext(streams, count, this.#grantedHeaders);
+    assert(granted === position, 'only the holder of the lock advances the tail');
+    space.add(BATCH_HEADER_BYTES + words[base + layout.PAYLOAD_BYTES_WORD], count);
   }
 
   /** Skips positions without an entry, such as junk. Only recovery records them. */

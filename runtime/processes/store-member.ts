@@ -22,13 +22,14 @@ import { segmentOffset } from '../store/segments.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
 import { contentsOf, rewriteUnsynced, type StoreContents } from '../store/store-scanner.ts';
 import { damagedError, upgradeFormat } from '../store/store-shape.ts';
-import type { StoreAccess } from './store-access.ts';
+import type { PageLock } from './page-lock.ts';
+import type { WriteAccess } from './store-access.ts';
 import { StoreWriter } from './store-writer.ts';
 
 export interface MemberParts {
   readonly store: StoreFile;
   readonly memory: LogMemory;
-  readonly writeLock: Pick<StoreAccess, 'tryLock' | 'unlock' | 'addWriter' | 'mayHaveWriters'>;
+  readonly writeLock: WriteAccess;
   readonly now: () => number;
 }
 
@@ -38,6 +39,7 @@ export class StoreMember {
   readonly cursor: BatchCursor;
   readonly #parts: MemberParts;
   readonly #writer: StoreWriter;
+  readonly #lock: PageLock;
 
   /** Starts at the newest segment. Throws ERR_CORRUPT if the store has no batch. */
   constructor(parts: MemberParts) {
@@ -48,6 +50,7 @@ export class StoreMember {
     cursor.enter(newest);
     this.cursor = cursor;
     this.#parts = parts;
+    this.#lock = parts.writeLock.newLock();
     this.#writer = new StoreWriter({ store, cursor, memory, isCurrentFile: () => true, now });
   }
 
@@ -140,6 +143,8 @@ export class StoreMember {
       // An unrecorded process must not erase the grant window of an earlier run.
       const isRecorded = storeProgress?.unrecordedProcess() === 0;
       if (isRecorded && !hasOtherProcesses()) this.#writer.writeClosed();
+      // The remaining processes may be blocked. Their maintainers claim the store again if they write.
+      this.#lock.setClaim(false);
     });
   }
 
@@ -174,15 +179,18 @@ export class StoreMember {
 
   /** Calls `action` with the write lock and the cursor at the end. Returns false if the lock is taken. */
   #tryWithLock(action: () => void): boolean {
-    const { writeLock } = this.#parts;
-    while (!this.cursor.advance(NO_VISITOR));
-    if (!writeLock.tryLock()) return false;
+    const lock = this.#lock;
+    // Without the lock, do not chase the end: busy writers can be faster than this thread's cold code.
+    this.cursor.trySkipTo(lock.lastBatch);
+    this.cursor.advance(NO_VISITOR);
+    if (!lock.tryLock() && !lock.retryBriefly(() => lock.tryLock())) return false;
     try {
+      this.cursor.trySkipTo(lock.lastBatch);
       while (!this.cursor.advance(NO_VISITOR));
       action();
       return true;
     } finally {
-      writeLock.unlock();
+      lock.unlock();
     }
   }
 }

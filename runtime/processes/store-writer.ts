@@ -25,7 +25,7 @@ import type { FileCheck } from '../store/disk-folder.ts';
 import { isFailedSync, writeFully } from '../store/file-system.ts';
 import { HeaderMarks, Mark, writeMark } from '../store/header-marks.ts';
 import { segmentsFrom, withoutOriginals } from '../store/segment-list.ts';
-import { type BatchFields, SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
+import { type BatchFields, RESERVED_SHARE, SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { segmentOffset, segmentsIn } from '../store/segments.ts';
 import { shrinkStep } from '../store/shrinking.ts';
 import type { StoreFile } from '../store/store-file.ts';
@@ -40,6 +40,7 @@ export const WINDOW = 8000;
 const WINDOW_SLOTS_SHARE = 1 / 8;
 /** How long a joining process waits for the other processes to restore a missing end mark. */
 const END_MARK_MS_MAX = 500;
+const NO_CHANGES: HeaderChanges = {};
 const NO_END_MARK = new Uint8Array(END_MARK_BYTES);
 
 /** Header fields to change. An omitted field gets its default, usually the last batch's value. */
@@ -84,10 +85,14 @@ export class StoreWriter {
    * Writes the batch, and moves the cursor past it. Throws system errors and StoreReplaced, in which case the
    * batch is not in the store.
    */
-  write(changes: HeaderChanges = {}): void {
-    const writer = this.#writerInSegment();
-    if (writer.fits(this.batch)) this.#write(writer, changes, false);
-    else this.#write(this.#syncedWriter(), changes, true);
+  write(changes = NO_CHANGES): void {
+    const { cursor, store } = this.#parts;
+    // Only the end of a segment may be reserved, so the other segments matter only there.
+    const fits =
+      this.batch.bytes <= cursor.bytesLeft - RESERVED_SHARE * store.shape.segmentBytes ||
+      this.#writerInSegment().fits(this.batch);
+    if (fits) this.#write(changes, cursor.last.segments);
+    else this.#writeInNewSegment(this.#syncedWriter(), changes);
   }
 
   /**
@@ -167,13 +172,14 @@ export class StoreWriter {
     const recorded = started.at(-1)?.batch.trimMark ?? 0;
     if (segmentsFrom(started, recorded).length > writer.segments.usedCount) {
       this.begin();
-      this.#write(writer, {}, true);
+      this.#writeInNewSegment(writer, NO_CHANGES);
       return false;
     }
     return shrinkStep(writer, {
       writeEmpty: (beginsSegment) => {
         this.begin();
-        this.#write(writer, {}, beginsSegment || !writer.fits(this.batch));
+        if (beginsSegment || !writer.fits(this.batch)) this.#writeInNewSegment(writer, NO_CHANGES);
+        else this.#write(NO_CHANGES, writer.segments.count);
         this.sync();
       },
       blocking: (call) => call(),
@@ -231,9 +237,32 @@ export class StoreWriter {
     return this.listSegments(count);
   }
 
-  #write(writer: SegmentWriter, changes: HeaderChanges, beginsSegment: boolean): void {
+  /** Call it AFTER a sync. */
+  #writeInNewSegment(writer: SegmentWriter, changes: HeaderChanges): void {
+    const { store, cursor } = this.#parts;
+    let offset: number;
+    if (!cursor.isInPlace()) throw new StoreReplaced();
+    try {
+      // Erase the end mark BEFORE there is a batch elsewhere, or readers would miss that batch.
+      if (cursor.bytesLeft > 0) writeFully(store.file, NO_END_MARK, cursor.endOffset);
+      offset = writer.beginSegment(this.batch, changes.trimMark ?? cursor.last.trimMark);
+    } catch (error) {
+      this.health.report(error, cursor.last.number);
+      throw error;
+    }
+    this.#write(changes, writer.segments.count, offset, store.shape.segmentBytes);
+  }
+
+  /** Writes the batch at `offset`, from where its segment has `bytesLeft`. The file has that many `segments`. */
+  #write(
+    changes: HeaderChanges,
+    segments: number,
+    offset = this.#parts.cursor.endOffset,
+    bytesLeft = this.#parts.cursor.bytesLeft,
+  ): void {
     const { store, cursor, memory } = this.#parts;
     const { last } = cursor;
+    const { batch } = this;
     let unsynced = this.#unsynced();
     // An end mark can outlast its batch. Check once per sync, which costs far more.
     if (unsynced === 0 && !cursor.isInPlace()) throw new StoreReplaced();
@@ -242,54 +271,41 @@ export class StoreWriter {
       this.sync();
       unsynced = 0;
     }
-    const {
-      trimMark = last.trimMark,
-      threads = last.threads,
-      window = this.#window,
-      isTrimForced = false,
-    } = changes;
-    const { hasNoTrims = last.hasNoTrims === true || memory.sharedFile.trimsEnd() <= trimMark } =
-      changes;
-    const fields = { trimMark, threads, window, hasNoTrims, unsynced, isTrimForced };
+    const trimMark = changes.trimMark ?? last.trimMark;
+    // The fields are in the same order as in BatchReader, so that V8 sees one shape.
+    const header = {
+      checksum: 0,
+      bytes: batch.bytes,
+      before: last.checksum,
+      number: last.number + 1,
+      first: last.first + last.positions,
+      trimMark,
+      positions: batch.positions,
+      threads: changes.threads ?? last.threads,
+      segments,
+      window: changes.window ?? this.#window,
+      hasNoTrims:
+        changes.hasNoTrims ?? (last.hasNoTrims === true || memory.sharedFile.trimsEnd() <= trimMark),
+      unsynced,
+      isTrimForced: changes.isTrimForced ?? false,
+    };
     try {
-      // Erase the end mark BEFORE there is a batch elsewhere, or readers would miss that batch.
-      if (beginsSegment && cursor.bytesLeft > 0)
-        writeFully(store.file, NO_END_MARK, cursor.endOffset);
-      writer.writeUnsynced(this.batch, fields, beginsSegment);
+      const hasEndMark = header.bytes < bytesLeft;
+      writeFully(store.file, batch.finish(store.shape.id, offset, header, hasEndMark), offset);
     } catch (error) {
-      this.#inSegment = undefined;
-      this.health.report(error, last.number);
-      if (isFailedSync(error) || !this.#isWrittenAfterAll()) throw error;
+      if (!this.#isWrittenAfterAll()) throw error;
       return;
     }
-    const { number, checksum, last: offset } = writer.end;
-    const { bytes, positions } = this.batch;
-    const segments = writer.segments.count;
-    cursor.wrote(
-      {
-        checksum,
-        bytes,
-        before: last.checksum,
-        number,
-        first: cursor.mark,
-        trimMark,
-        positions,
-        threads,
-        segments,
-        window,
-        hasNoTrims,
-        unsynced,
-        isTrimForced,
-      },
-      offset,
-    );
-    memory.journalStats[JournalStat.BYTES] += bytes;
+    header.checksum = batch.checksum;
+    cursor.wrote(header, offset);
+    memory.journalStats[JournalStat.BYTES] += header.bytes;
   }
 
   /** Returns how many of the batches up to the last one may not be durable. */
   #unsynced(): number {
     const { number, unsynced = 0 } = this.#parts.cursor.last;
-    return Math.max(0, Math.min(unsynced + 1, number - this.#progress.durableBatch()));
+    // The conversion keeps the header's field a small integer in V8.
+    return Math.max(0, Math.min(unsynced + 1, number - this.#progress.durableBatch())) | 0;
   }
 
   /** After a failed write, returns true if the whole batch is in the file, where others may read it. */

@@ -43,7 +43,9 @@ class Store {
     if (bytes > 0) batch.addEntry(entry, 0, entry.length);
     if (beginsSegment) writeFully(this.file, new Uint8Array(END_MARK_BYTES), this.endOffset);
     const head = { trimMark: this.trimMark, threads: 0, window: 1, unsynced };
-    this.writer.writeUnsynced(batch, head, beginsSegment);
+    this.writer.write(batch, head, beginsSegment);
+    const endMark = endMarkOf(this.writer.end.checksum, 0);
+    if (this.writer.unwritten > 0) writeFully(this.file, endMark, this.endOffset);
     return this.writer.end.last;
   }
 

@@ -34,7 +34,7 @@ import { STORE_NAME } from './store-file.ts';
 import { damagedError, SHAPE_BYTES } from './store-shape.ts';
 
 /** The size of the first read of advance(), which usually finds little or nothing, and of later reads. */
-const [FIRST_READ_BYTES, READ_BYTES] = [512, 32 * 1024];
+const [FIRST_READ_BYTES, READ_BYTES] = [2048, 32 * 1024];
 /** advance() returns after about this many bytes, so that its thread can do other work. */
 const ADVANCE_BYTES_MAX = 512 * 1024;
 /** How many times to read the next batch before reporting damage. A read can overlap with a write. */
@@ -132,7 +132,9 @@ export class BatchCursor {
    */
   advance(visitor: BatchVisitor): boolean {
     if (this.last === NO_BATCH) this.segments.read();
-    let [length, total, failures] = [FIRST_READ_BYTES, 0, 0];
+    let length = FIRST_READ_BYTES;
+    let total = 0;
+    let failures = 0;
     while (total < ADVANCE_BYTES_MAX) {
       const { endOffset: start, bytesLeft } = this;
       const count = this.#read(start, Math.min(length, bytesLeft));
@@ -200,13 +202,23 @@ export class BatchCursor {
 
   /** Moves to the start of a segment, so that advance() continues with its first batch. */
   enter({ index, batch, displacement }: StartedSegment): void {
+    this.#moveBefore(batch, segmentOffset(index, this.#shape.segmentBytes), displacement);
+  }
+
+  /** Skips ahead, so that advance() continues with the batch at `offset` if that is a later one. */
+  trySkipTo(offset: number): void {
+    const batch = this.#headerAt(offset, 0);
+    if (batch !== undefined && batch.number > this.last.number + 1) this.#moveBefore(batch, offset, 0);
+  }
+
+  #moveBefore(batch: FoundBatch, offset: number, displacement: number): void {
     const before = {
       ...NO_BATCH,
       number: batch.number - 1,
       checksum: batch.before,
       first: batch.first,
     };
-    this.#moveTo(before, segmentOffset(index, this.#shape.segmentBytes), displacement);
+    this.#moveTo(before, offset, displacement);
   }
 
   #moveTo(last: FoundBatch, offset: number, displacement: number): void {

@@ -1,5 +1,4 @@
 /** Encodes batches in the layout that batch.ts defines. */
-import { crc32 } from 'node:zlib';
 import { payloadOffset } from '../../shared-memory/entry-layout.ts';
 import { type EntryHeader, stageHeader } from '../../shared-memory/entry-writer.ts';
 import { alignUp, highWord, LONG_BYTES, lowWord, WORD_BYTES } from '../../shared-memory/words.ts';
@@ -21,6 +20,7 @@ import {
   PREVIOUS_CHECKSUM,
   RECORDS_CHECKSUM,
   RUN_BYTES,
+  recordsChecksum,
   SEGMENTS,
   THREADS,
   TRIM_MARK,
@@ -48,6 +48,11 @@ export class BatchWriter {
     this.#limit = Math.min(capacity, this.#bytes.length - END_MARK_BYTES);
     this.#positions = 0;
     this.#run = 0;
+  }
+
+  /** The buffer in which the batch is encoded. */
+  get words(): Int32Array {
+    return this.#words;
   }
 
   get positions(): number {
@@ -124,9 +129,8 @@ export class BatchWriter {
    */
   finish(store: number, fileOffset: number, head: BatchHead, hasEndMark = false): Uint8Array {
     const words = this.#words;
-    const whole = this.#bytes.subarray(0, this.#end);
     words[BYTES] = this.#end;
-    words[RECORDS_CHECKSUM] = crc32(whole.subarray(BATCH_HEADER_BYTES));
+    words[RECORDS_CHECKSUM] = recordsChecksum(words, 0, this.#end);
     words[PREVIOUS_CHECKSUM] = head.before;
     storePair(words, NUMBER, head.number);
     storePair(words, FIRST, head.first);
@@ -139,8 +143,8 @@ export class BatchWriter {
       ((head.unsynced ?? 0) << UNSYNCED_SHIFT) |
       (head.isTrimForced ? IS_TRIM_FORCED : 0) |
       (head.hasNoTrims ? HAS_NO_TRIMS : 0);
-    words[HEADER_CHECKSUM] = headerChecksum(whole, store, fileOffset);
-    if (!hasEndMark) return whole;
+    words[HEADER_CHECKSUM] = headerChecksum(words, 0, store, fileOffset);
+    if (!hasEndMark) return this.#bytes.subarray(0, this.#end);
     words[this.#end / WORD_BYTES] = words[HEADER_CHECKSUM];
     words[this.#end / WORD_BYTES + 1] = -1;
     return this.#bytes.subarray(0, this.#end + END_MARK_BYTES);

@@ -34,7 +34,6 @@
  * milliseconds for which a writer has reserved the next batch (protocol.md#shared-store).
  */
 
-import { crc32 } from 'node:zlib';
 import { checkEntryKind } from '../../actors/known-entries.ts';
 import { unknownFormat } from '../../common/unknown-format.ts';
 import {
@@ -49,6 +48,7 @@ import {
 } from '../../shared-memory/entry-layout.ts';
 import { joinWords, LONG_BYTES, WORD_BYTES } from '../../shared-memory/words.ts';
 import { RESERVED_MS_MAX } from '../log/log-access.ts';
+import { CRC32_POLYNOMIAL, wordChecksum } from './word-checksum.ts';
 
 /** The fields of the header, as indexes of 32-bit words. */
 export const HEADER_CHECKSUM = 0;
@@ -68,7 +68,7 @@ export const BATCH_HEADER_BYTES = 56;
 export const RUN_BYTES = 8;
 /** File offsets that differ by a multiple of this value give the same header checksum seed. */
 export const OFFSET_PERIOD = 2 ** 32 * LONG_BYTES;
-const CRC32_POLYNOMIAL = 0xedb8_8320;
+const HEADER_WORDS = BATCH_HEADER_BYTES / WORD_BYTES;
 // The parts of the word WINDOW.
 const WINDOW_MASK = 0xffff;
 export const UNSYNCED_SHIFT = 16;
@@ -130,6 +130,11 @@ export class BatchReader {
     this.#backpointers = backpointers;
   }
 
+  /** The buffer, as words. */
+  get words(): Int32Array {
+    return this.#words;
+  }
+
   /**
    * Returns the batch header at `at` if its checksum is valid for that offset and the batch has at most
    * `bytesMax` bytes. The records are not verified and may be torn.
@@ -139,9 +144,8 @@ export class BatchReader {
     const base = at / WORD_BYTES;
     const bytes = this.#claimedBytesAt(at, bytesMax);
     if (bytes === 0) return undefined;
-    const header = this.#bytes.subarray(at, at + BATCH_HEADER_BYTES);
     const checksum = words[base + HEADER_CHECKSUM];
-    if (headerChecksum(header, this.#store, this.fileOffset + at) !== checksum) return undefined;
+    if (headerChecksum(words, base, this.#store, this.fileOffset + at) !== checksum) return undefined;
     return {
       checksum,
       bytes,
@@ -182,8 +186,8 @@ export class BatchReader {
   }
 
   hasValidRecords(at: number, { bytes }: FoundBatch): boolean {
-    const records = this.#bytes.subarray(at + BATCH_HEADER_BYTES, at + bytes);
-    return (crc32(records) | 0) === this.#words[at / WORD_BYTES + RECORDS_CHECKSUM];
+    const base = at / WORD_BYTES;
+    return recordsChecksum(this.#words, base, bytes) === this.#words[base + RECORDS_CHECKSUM];
   }
 
   /**
@@ -311,9 +315,13 @@ export interface RecordVisitor {
 }
 
 /** The seed includes the offset, so a copy of a batch inside an entry's payload is not a valid batch. */
-export function headerChecksum(batch: Uint8Array, store: number, fileOffset: number): number {
-  const header = batch.subarray(WORD_BYTES, BATCH_HEADER_BYTES);
-  return crc32(header, (store ^ (fileOffset / LONG_BYTES)) >>> 0) | 0;
+export function headerChecksum(words: Int32Array, base: number, store: number, fileOffset: number): number {
+  return wordChecksum(words, base + 1, base + HEADER_WORDS, store ^ (fileOffset / LONG_BYTES));
+}
+
+/** Returns the checksum of the records of the batch that starts at word `base`, and has `bytes`. */
+export function recordsChecksum(words: Int32Array, base: number, bytes: number): number {
+  return wordChecksum(words, base + HEADER_WORDS, base + bytes / WORD_BYTES, 0);
 }
 
 /** Runs CRC-32 backwards: returns the seed for which `crc32(bytes, seed)` is `checksum`. */

@@ -2,11 +2,11 @@
  * Gives one process exclusive use of a directory, through operating system locks on two files:
  *
  *     log    locked once a store exists. This lock protects the store (store-lock.ts)
- *     lock   locked first. It protects a directory that has no store yet, makes processes open the store one
- *            at a time, and its contents identify the holder
+ *     lock   locked first. It protects a directory that has no store yet, makes the others wait for the
+ *            first process, and its contents identify the holder
  *
- * Processes that share a store hold `lock` only while they open or migrate the store. If the disk is too
- * full for that file, an existing store is locked without it.
+ * Of the processes that share a store, only the first holds `lock` while it opens the store, and one that
+ * migrates it. If the disk is too full for that file, an existing store is locked without it.
  *
  * Earlier versions of tangolog lock the directory by creating a folder named `lock`. The file of that name
  * prevents them from doing so. If such a version holds the folder, locking fails (isFolderLock()).
@@ -74,6 +74,18 @@ export function lockDirectory(
       return acquireWithoutFile(path, use, error);
     }
   });
+}
+
+/** Joins the processes that share the directory's store, or resolves to undefined if that is not possible now. */
+export async function tryJoinDirectory(directory: string): Promise<DirectoryLock | undefined> {
+  try {
+    const lock = new DirectoryLock(realpathSync(directory));
+    lock.store = await StoreLock.tryJoin(lock.directory, STORE_NAME);
+    return lock.store && lock;
+  } catch {
+    // lockDirectory() meets the same obstacle, and reports it together with the holder.
+    return undefined;
+  }
 }
 
 /**

@@ -3,8 +3,9 @@
  * (docs/reference/format.md#marks). They lie outside the segments, so damage to the last batches does not
  * destroy them.
  *
- *  476 +---------------------------------------------------------------+
- *      | DURABLE: number (64 bit), CRC-32                              |
+ *  464 +---------------------------------------------------------------+
+ *      | CLAIM: number (64 bit), CRC-32                                |
+ *  476 | DURABLE: number (64 bit), CRC-32                              |
  *  488 | MISSING: number (64 bit), CRC-32                              |
  *  500 | FAILED_SYNCS: number (64 bit), CRC-32                         |
  *  512 +---------------------------------------------------------------+
@@ -18,6 +19,8 @@ import { isFull, type OpenFile, type ReadableFile, writeFully } from './file-sys
 
 /** The file offsets of the marks. */
 export const Mark = {
+  /** The token of the lock page whose users write without the system's lock (processes/page-lock.ts). */
+  CLAIM: 464,
   /** The number of a batch that has been durable. It never decreases. */
   DURABLE: 476,
   /** The number of a batch that a running process of a shared store has seen, and no longer finds. */
@@ -96,7 +99,7 @@ export function writeMark(file: OpenFile, mark: Mark, number: number): boolean {
 
 /** Restores the padding of a header block that has been read into `block`. */
 export function eraseMarks(block: Buffer): void {
-  block.fill(PADDING, Mark.DURABLE, SECTOR_BYTES);
+  block.fill(PADDING, Mark.CLAIM, SECTOR_BYTES);
 }
 
 /** Returns undefined if the mark is torn or damaged. */

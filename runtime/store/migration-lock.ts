@@ -36,7 +36,7 @@ export async function lockClosedStore(
   needsMigration: () => boolean,
   { waits, signal }: { readonly waits: boolean; readonly signal: AbortSignal | undefined },
 ): Promise<StoreDirectory | undefined> {
-  const directory = await waitForDirectory(path, waits ? ['join', 'migrate'] : [], signal);
+  const directory = await waitForDirectory(path, waits ? ['join', 'migrate'] : [], { signal });
   return releaseOnError(directory, async () => {
     // Check this FIRST: threads of the process that has migrated the store may still have it open.
     if (!needsMigration()) {

@@ -26,6 +26,7 @@ import { monotonicMs } from '../../shared-memory/real-time.ts';
 import { AttributeRoster } from './attribute-roster.ts';
 import { type FileIdentity, isSameFile, unlessMissing } from './disk-folder.ts';
 import type { Ownership } from './file-ownership.ts';
+import type { PageName } from './page-users.ts';
 import type { ProcessRoster } from './process-roster.ts';
 import { RangeRoster } from './range-roster.ts';
 import {
@@ -69,6 +70,7 @@ export interface ProcessRecord {
   /** Whether a thread of the process has been holding the write lock for long. */
   readonly blocksWriters: boolean;
   readonly threads?: LivenessReport | undefined;
+  readonly page?: PageName | undefined;
 }
 
 /** A process that has a store open with `processes: true`: an element of `tango.stats().processes`. */

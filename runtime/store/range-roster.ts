@@ -7,6 +7,7 @@
  *   2^41   | threads: 2^16 bytes per process. The owner locks the first, any other thread   |
  *          | the next free one                                                              |
  *   2^48   | directories: 2^15 bytes per directory id. An owner locks that of its number    |
+ *   2^50   | the users of lock pages (page-users.ts)                                        |
  *   2^52   | leases: 2^37 bytes per process, one per 32 ms since 1970. The housekeeper      |
  *          | locks the byte at which the lease ends                                         |
  *   2^53   +--------------------------------------------------------------------------------+

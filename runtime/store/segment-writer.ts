@@ -36,7 +36,7 @@ export const EMPTY: StoreEnd = {
  * If there is no spare segment, this share of the current segment is reserved for the minimal batches that
  * opening, closing and trimming write.
  */
-const RESERVED_SHARE = 1 / 16;
+export const RESERVED_SHARE = 1 / 16;
 /** Upper bounds for the share of a segment used by batch headers, and by one part of a checkpoint. */
 const [HEADERS_SHARE, PART_SHARE] = [1 / 64, 1 / 4];
 
@@ -128,7 +128,7 @@ export class SegmentWriter {
    */
   write(batch: BatchWriter, head: BatchFields, beginsSegment = false): number {
     if (this.#end.number > 0 && !this.isLastBatchInFile()) throw new StoreReplaced();
-    const end = this.#put(batch, head, beginsSegment, false);
+    const end = this.#put(batch, head, beginsSegment);
     this.file.sync();
     this.#end = end;
     // Free segments only AFTER the sync, so that none is reused before its trim is durable.
@@ -136,9 +136,13 @@ export class SegmentWriter {
     return batch.bytes;
   }
 
-  /** Like write(), for a shared store. Adds an end mark if it fits, but neither syncs nor frees segments. */
-  writeUnsynced(batch: BatchWriter, head: BatchFields, beginsSegment: boolean): void {
-    this.#end = this.#put(batch, head, beginsSegment, true);
+  /** Starts the lowest free segment for `batch`, which the caller writes. Returns the segment's file offset. */
+  beginSegment(batch: BatchWriter, trimMark: number): number {
+    this.segments.next(this.#end.mark, trimMark, isMinimal(batch));
+    // Stay in the new segment even if the write fails. The failed batch may still be intact on disk, so its
+    // replacement, which has the same number, must overwrite it.
+    this.#end = { ...this.#end, offset: 0 };
+    return segmentOffset(this.segments.index ?? 0, this.#shape.segmentBytes);
   }
 
   /** Returns whether the batch fits in the current segment. */
@@ -147,14 +151,10 @@ export class SegmentWriter {
   }
 
   /** Writes a batch without syncing it, and returns the end of the store after that batch. */
-  #put(batch: BatchWriter, head: BatchFields, beginsSegment: boolean, marksEnd: boolean): BatchEnd {
+  #put(batch: BatchWriter, head: BatchFields, beginsSegment: boolean): BatchEnd {
     const { number, checksum: before, mark: first } = this.#end;
-    if (!this.fits(batch) || (beginsSegment && this.#end.offset > 0)) {
-      this.segments.next(first, head.trimMark, isMinimal(batch));
-      // Stay in the new segment even if the write fails. The failed batch may still be intact on disk, so
-      // its replacement, which has the same number, must overwrite it.
-      this.#end = { ...this.#end, offset: 0 };
-    }
+    if (!this.fits(batch) || (beginsSegment && this.#end.offset > 0))
+      this.beginSegment(batch, head.trimMark);
     const { offset } = this.#end;
     const fileOffset = segmentOffset(this.segments.index ?? 0, this.#shape.segmentBytes) + offset;
     const segments = this.segments.count;
@@ -170,8 +170,7 @@ export class SegmentWriter {
       first,
       segments,
     };
-    const hasEndMark = marksEnd && batch.bytes < this.unwritten;
-    writeFully(this.file, batch.finish(this.#shape.id, fileOffset, whole, hasEndMark), fileOffset);
+    writeFully(this.file, batch.finish(this.#shape.id, fileOffset, whole), fileOffset);
     return {
       offset: offset + batch.bytes,
       number: number + 1,
@@ -184,7 +183,7 @@ export class SegmentWriter {
 
   /**
    * True if the current segment has a batch, which means that all other segments are complete. The batch is
-   * durable, unless it came from writeUnsynced().
+   * durable, unless the store is shared.
    */
   get hasBegunSegment(): boolean {
     return this.#end.offset > 0;

@@ -6,7 +6,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { performance, setTimeout } from '../../shared-memory/real-time.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import { busyHolderOf, type DirectoryUse, frozenOpenerError } from './directory-holder.ts';
-import { type DirectoryLock, lockDirectory, noSpaceError } from './directory-lock.ts';
+import { type DirectoryLock, lockDirectory, noSpaceError, tryJoinDirectory } from './directory-lock.ts';
 import { DiskFolder, makeFolder } from './disk-folder.ts';
 import { isFull } from './file-system.ts';
 import { succeeds } from './side-files.ts';
@@ -23,16 +23,21 @@ export function hasStore(directory: string): boolean {
   return existsSync(join(directory, STORE_NAME));
 }
 
-/** Creates and locks a directory. Rejects with ERR_LOCKED, ERR_INVALID_ARGUMENT or ERR_DISK_FULL. */
+/**
+ * Creates and locks a directory. Rejects with ERR_LOCKED, ERR_INVALID_ARGUMENT or ERR_DISK_FULL.
+ * @param isJoinEnough Whether to do without the file `lock` if other processes share the store.
+ */
 export async function acquireDirectory(
   directory: string,
   use: DirectoryUse,
+  isJoinEnough = false,
 ): Promise<StoreDirectory> {
   const path = resolve(directory);
   addon();
   try {
     makeFolder(path);
-    const lock = await lockDirectory(path, use);
+    const joined = isJoinEnough ? await tryJoinDirectory(path) : undefined;
+    const lock = joined ?? (await lockDirectory(path, use));
     return { path: lock.directory, lock, folder: new DiskFolder(lock.directory) };
   } catch (error) {
     throw directoryError(path, error);
@@ -55,7 +60,15 @@ export function directoryError(path: string, cause: unknown): TangoError {
 
 /** How long to wait while other processes make progress, or migrate the store. */
 const WAIT_MS_MAX = 60_000;
-const POLL_MS = 2;
+/** The pause between two attempts doubles, so that many waiting processes leave the cores to the holder. */
+const [POLL_MS_MIN, POLL_MS_MAX] = [2, 32];
+
+interface WaitOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly stalledMs?: number;
+  /** See acquireDirectory(). */
+  readonly isJoinEnough?: boolean;
+}
 
 /**
  * Locks the directory with the use 'join'. Waits while it is locked for one of the `uses`, and otherwise
@@ -65,13 +78,13 @@ const POLL_MS = 2;
 export async function waitForDirectory(
   path: string,
   uses: readonly DirectoryUse[],
-  signal?: AbortSignal,
-  stalledMs = DEFAULT_TIMES.operationMs,
+  { signal, stalledMs = DEFAULT_TIMES.operationMs, isJoinEnough }: WaitOptions = {},
 ): Promise<StoreDirectory> {
   const endMs = performance.now() + WAIT_MS_MAX;
-  for (let last = { progress: '', sinceMs: 0 }; ; ) {
+  let last = { progress: '', sinceMs: 0 };
+  for (let pollMs = POLL_MS_MIN; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
     try {
-      return await acquireDirectory(path, 'join');
+      return await acquireDirectory(path, 'join', isJoinEnough);
     } catch (error) {
       const holder = busyHolderOf(error);
       // The use is unknown while the holder is taking or releasing the lock.
@@ -84,7 +97,7 @@ export async function waitForDirectory(
       if (use === 'join' && nowMs - last.sinceMs >= stalledMs)
         throw frozenOpenerError(holder, path);
     }
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
 }
 

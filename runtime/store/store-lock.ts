@@ -15,6 +15,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { TangoError } from '../../common/tango-error.ts';
+import type { LockPage } from '../../shared-memory/lock-page.ts';
 import { setTimeout } from '../../shared-memory/real-time.ts';
 import {
   busyError,
@@ -25,6 +26,7 @@ import {
   sharedError,
 } from './directory-holder.ts';
 import { type FileIdentity, isSameFile } from './disk-folder.ts';
+import { hasUsers, type PageUsers, tryUsePage } from './page-users.ts';
 import { pidsOf, readProcesses, rosterOn } from './process-files.ts';
 import { NO_JOINING, PROCESS_MAX, type ProcessRoster } from './process-roster.ts';
 import {
@@ -51,8 +53,8 @@ const ATTEMPTS_MAX = 1000;
 const EXCLUSIVE_ATTEMPTS_MAX = 20;
 const WRITERS_BYTE: ByteRange = [FILE_BYTE + 2, 1];
 
-/** One thread's access to the write lock of a shared store. */
-export interface WriteLock {
+/** One thread's access to the system's part of the write lock of a shared store (processes/page-lock.ts). */
+export interface SystemWriteLock {
   readonly descriptor: number;
   /** Takes the write lock, or returns false if another thread of any process has it. */
   tryLock(): boolean;
@@ -101,6 +103,24 @@ export class StoreLock {
     } catch (error) {
       await unlockAndClose(file);
       throw error;
+    }
+  }
+
+  /** Like take(), but only joins running processes, and resolves to undefined instead of waiting. */
+  static async tryJoin(directory: string, name: string): Promise<StoreLock | undefined> {
+    const path = join(directory, name);
+    const file = await openIfExists(path, 'r+');
+    if (file === undefined) return undefined;
+    let joined: StoreLock | undefined;
+    try {
+      const { dev, ino } = fstatSync(file.fd, { bigint: true });
+      const lock = new StoreLock(directory, file, { dev, ino });
+      // Attributes outlive their processes, so on macOS the roster counts only if the file is in use.
+      const isInUse = hasByteRanges(file.fd) || isRangeLocked(file.fd, wholeFile(file.fd), true);
+      const isShared = isInUse && tryLock(file, false) && lock.#mayJoin('join');
+      return (joined = isShared && isSameFile(path, lock.identity) ? lock : undefined);
+    } finally {
+      if (joined === undefined) await unlockAndClose(file);
     }
   }
 
@@ -165,7 +185,11 @@ export class StoreLock {
   #mayJoin(use: DirectoryUse): boolean {
     const { roster } = this;
     const directory = this.#directory;
-    if (roster.list().length === 0) return false;
+    if (roster.list().length === 0) {
+      // A process is still joining, and all the others have left.
+      if (hasUsers(this.file.fd)) throw busyError({}, directory);
+      return false;
+    }
     if (roster.hasOtherDirectory(this.directoryId)) throw otherDirectoryError(directory);
     if (use !== 'join') {
       const pids = pidsOf(readProcesses({ directory, file: this.identity }, roster));
@@ -177,11 +201,11 @@ export class StoreLock {
   }
 }
 
-/** Returns the write lock for a thread that has the store's file open as `log`. */
-export async function openWriteLock(
+/** Returns the system's write lock for a thread that has the store's file open as `log`. */
+export async function openSystemWriteLock(
   log: FileHandle,
   { directory, directoryId }: { readonly directory: string; readonly directoryId: number },
-): Promise<WriteLock> {
+): Promise<SystemWriteLock> {
   if (hasByteRanges(log.fd))
     return { ...writeLockOn(log.fd, [FILE_BYTE + 1, 1]), ...writersOn(log.fd) };
   const folder = await open(directory, 'r');
@@ -211,6 +235,16 @@ export async function lockShared(log: FileHandle): Promise<boolean> {
     await sleepOneMs();
   }
   return true;
+}
+
+/** Adds the calling thread to the users of `page`. Rejects with ERR_LOCKED if a stopped process prevents it. */
+export async function usePage(log: FileHandle, page: LockPage, directory: string): Promise<PageUsers> {
+  for (let attempts = 1; attempts <= ATTEMPTS_MAX; attempts++) {
+    const users = tryUsePage(log.fd, page);
+    if (users !== undefined) return users;
+    await sleepOneMs();
+  }
+  throw lockedError({}, directory);
 }
 
 export function sleepOneMs(): Promise<void> {

@@ -1,28 +1,20 @@
 /**
  * Commits several async transactions of one thread in one entry, if processes share the store. Every append
- * costs several system calls there, so calls that are made in the same event-loop tick form a group.
+ * costs a system call there, so calls that are made in the same event-loop tick form a group.
  *
- *   round:  catch up ──▶ run the functions on one snapshot ──▶ append at that snapshot
+ *   round:  reserve the write lock ──▶ catch up ──▶ run the functions on one snapshot ──▶ append at that snapshot
  *
  * A round ends before the first transaction that reads or changes something that an earlier transaction of
  * the round has changed. The transactions of a round are therefore independent, and running them on one
  * snapshot equals running them in order. The entry is appended at the snapshot's position or not at all, so
- * none of them can have a conflict. If another writer takes that position, the round is repeated with a
- * reservation, which asks all other writers to wait. If the repeated round completes no transaction either,
- * the first transaction is committed alone.
+ * none of them can have a conflict. If the reservation expires and another writer takes that position, the
+ * first transaction is committed alone.
  *
  * For the gain, see `tangolog bench processes --window 64 --durability later`.
  */
-import { JournalStat } from '../../../shared-memory/journal-stats.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
-import {
-  type Completion,
-  type Procedure,
-  pause,
-  Queue,
-  type SharedStoreCalls,
-  TimeSlice,
-} from '../records/log.ts';
+import type { Reservations } from '../playback/reservations.ts';
+import { type Completion, Queue, TimeSlice } from '../records/log.ts';
 import { ReadKeys } from '../records/read-set.ts';
 import type { Commit, ObjectId } from '../records/record.ts';
 import type { ObjectKey } from '../values/object-key.ts';
@@ -43,22 +35,6 @@ const [ROUND_TRANSACTIONS_MAX, ROUND_BYTES_MAX, ROUND_MS_MAX] = [256, 32 * 1024,
  */
 const SOLO_TRANSACTIONS = 16;
 
-/**
- * A group that loses two rounds within LOST_ROUNDS_MS pauses, so that another process commits many rounds in
- * a row. For the gain, see `tangolog bench processes --window 64 --durability later`.
- */
-const LOST_ROUNDS_MS = 60;
-/** A pause has up to PAUSE_STEPS steps. It ends after a step with fewer than STEP_ENTRIES_MIN new entries. */
-const [PAUSE_STEPS, STEP_MS, STEP_ENTRIES_MIN] = [3, 10, 2];
-/**
- * Transactions that wait for slower syncs do not pause, because concurrent writers share those syncs.
- * docs/operations/processes.md states this limit, and the longest pause.
- */
-const FAST_SYNC_MS = 0.5;
-
-/** The result of a round that completed nothing, because another writer appended first. */
-const LOST = -1;
-
 /** A transaction in a group. */
 interface Member {
   readonly call: TransactionCall<unknown>;
@@ -74,18 +50,15 @@ interface TransactionRunner {
 export class TransactionGroups {
   readonly #context: ChangeContext;
   readonly #runner: TransactionRunner;
-  readonly #store: SharedStoreCalls;
+  readonly #reservations: Reservations;
   /** The newest group, and its steps in the call queue. */
   #open: { readonly calls: Queue<Member>; readonly steps: CallSteps<void> } | undefined;
   #soloLeft = SOLO_TRANSACTIONS;
-  #lostRoundMs = Number.NEGATIVE_INFINITY;
-  /** Whether the result of the last transaction of a group has waited for the disk. */
-  #waitsForDisk = false;
 
-  constructor(context: ChangeContext, store: SharedStoreCalls, runner: TransactionRunner) {
+  constructor(context: ChangeContext, reservations: Reservations, runner: TransactionRunner) {
     this.#context = context;
     this.#runner = runner;
-    this.#store = store;
+    this.#reservations = reservations;
   }
 
   /** Returns whether a new transaction with these options should be passed to add(). */
@@ -140,56 +113,36 @@ export class TransactionGroups {
 
   /** Returns the caller of a transaction that has ended, delayed if the result has to wait for the disk. */
   #callerOf({ call, caller }: Member): Completion<never> {
-    this.#waitsForDisk = call.durableResults !== undefined;
     return call.durableResults?.wrap(caller) ?? caller;
   }
 
   /** Returns the number of transactions that a round has completed and removed from the group. */
   *#tryRound(group: Queue<Member>): CallSteps<number> {
-    const { client, playback, fastPath } = this.#context;
-    const store = this.#store;
+    const { client, playback } = this.#context;
+    const reservations = this.#reservations;
     try {
-      store.trySync();
-      yield* caughtUp(client, playback);
-      if (!fastPath.tryOpen()) return 0;
-      const completed = this.#runRound(group);
-      if (completed !== LOST) return completed;
-      yield* runProcedure(client, this.#backOff());
       // Catch up once BEFORE the reservation, so that the other processes wait for less.
-      store.trySync();
+      client.sharedStore?.trySync();
       yield* caughtUp(client, playback);
-      yield* runProcedure(client, store.reserve(ROUND_MS_MAX));
+      const wait = reservations.reserve(ROUND_MS_MAX);
+      if (wait !== undefined) yield* runProcedure(client, wait);
+      client.sharedStore?.trySync();
       yield* caughtUp(client, playback);
-      const repeated = this.#runRound(group);
-      return repeated === LOST ? 0 : repeated;
+      return this.#runRound(group);
     } catch (error) {
-      // Fail the first transaction without running it, so that it does not wait for the write lock again.
+      // Fail the first transaction without running it, so that the group makes progress.
       group.take()?.caller.failed(error);
       return 1;
     } finally {
-      store.cancelReservation();
+      reservations.end();
     }
   }
 
-  /** Called after a lost round. Pauses while other writers are busy, if another round was lost recently. */
-  *#backOff(): Procedure<void> {
-    const { client } = this.#context;
-    const isRepeated = client.context.now() - this.#lostRoundMs < LOST_ROUNDS_MS;
-    const syncMs = this.#waitsForDisk ? client.memory.journalStats[JournalStat.LAST_MS] : 0;
-    for (let step = 0; isRepeated && syncMs < FAST_SYNC_MS && step < PAUSE_STEPS; step++) {
-      const tail = client.tail();
-      yield* pause(STEP_MS);
-      this.#store.trySync();
-      if (client.tail() - tail < STEP_ENTRIES_MIN) break;
-    }
-    this.#lostRoundMs = client.context.now();
-  }
-
-  /** Returns the number of completed transactions, or LOST if another writer has prevented all of them. */
+  /** Returns the number of completed transactions, which is 0 if another writer has appended first. */
   #runRound(group: Queue<Member>): number {
     const { client, playback, outbox, fastPath } = this.#context;
-    const isCurrent = this.#store.trySync() && client.isTail(playback.position);
-    if (!isCurrent || !outbox.isIdle || !fastPath.tryOpen()) return LOST;
+    const isCurrent = client.sharedStore?.trySync() && client.isTail(playback.position);
+    if (!isCurrent || !outbox.isIdle || !fastPath.tryOpen()) return 0;
     const snapshot = playback.position;
     const endMs = client.context.now() + ROUND_MS_MAX / 2;
     const batches = new ChangeQueue(Math.min(ROUND_BYTES_MAX, client.memory.sizes.entryBytesMax));
@@ -222,7 +175,7 @@ export class TransactionGroups {
         this.#callerOf(members[i]).done(attempt.result as never);
       else this.#callerOf(members[i]).failed(attempt.error);
     }
-    return isDone || completed > 0 ? completed : LOST;
+    return completed;
   }
 }
 

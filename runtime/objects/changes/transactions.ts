@@ -8,8 +8,9 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { running } from '../base/running.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import type { Holds } from '../playback/holds.ts';
-import { ANY_STREAM, type Priority } from '../playback/priority.ts';
-import { Deferred, type Durability, publish, RESERVED_MS_MAX } from '../records/log.ts';
+import { ANY_STREAM, type Priority, type TransactionOrder } from '../playback/priority.ts';
+import { Reservations } from '../playback/reservations.ts';
+import { Deferred, type Durability, publish } from '../records/log.ts';
 import { type Commit, type ObjectId, streamOf } from '../records/record.ts';
 import { ANY_GENERATION } from '../sessions/own-session.ts';
 import { decodeKey } from '../values/object-key.ts';
@@ -37,20 +38,14 @@ interface Retry {
   /** How many attempts read a value that was trimmed, and whether the last attempt did. */
   readonly trimmed: number;
   readonly wasTrimmed: boolean;
-  /** In a shared store, how long other writers are asked to wait for the next attempt. */
-  readonly reserveMs: number;
 }
 
-const FIRST_ATTEMPT: Retry = { attempts: 0, trimmed: 0, wasTrimmed: false, reserveMs: 0 };
-
-/**
- * The shortest reservation after a conflict. Reservations let a slow transaction commit beside busy
- * processes, as docs/operations/processes.md promises.
- */
-const RESERVE_MS_MIN = 20;
+const FIRST_ATTEMPT: Retry = { attempts: 0, trimmed: 0, wasTrimmed: false };
 
 export class Transactions {
   readonly #context: TransactionContext;
+  readonly #order: TransactionOrder;
+  readonly #reservations: Reservations | undefined;
   readonly #groups: TransactionGroups | undefined;
   /** The transaction whose function is running. */
   current: Transaction | undefined;
@@ -61,11 +56,14 @@ export class Transactions {
   #durability: Durability | undefined;
 
   constructor(context: TransactionContext) {
-    const { sharedStore } = context.client;
+    const { client, playback, priority } = context;
+    const reservations = client.sharedStore && new Reservations(client, client.sharedStore, playback);
     this.#context = context;
+    this.#order = reservations ?? priority;
+    this.#reservations = reservations;
     this.#groups =
-      sharedStore &&
-      new TransactionGroups(context, sharedStore, {
+      reservations &&
+      new TransactionGroups(context, reservations, {
         runBody: (call) => this.#runBody(call, false),
         commit: (call) => this.#commit(call),
       });
@@ -176,17 +174,16 @@ export class Transactions {
    * @param first The attempt for which #tryInCall() has completed steps 1 to 4, if any.
    */
   *#commit<T>(call: TransactionCall<T>, first?: Attempt<T>): CallSteps<T> {
-    const { client, priority } = this.#context;
+    const { client } = this.#context;
+    let hasCommitted = false;
     try {
       for (let retry = FIRST_ATTEMPT, attempt = first; ; attempt = undefined) {
-        const startedMs = client.sharedStore ? client.context.now() : 0;
         if (attempt === undefined) {
           checkMayAttempt(call.checked, retry.attempts, retry.trimmed);
 
-          // 1. Wait while another thread has priority. In a shared store, a retry reserves the next batch.
-          if (priority.mustYield) yield* runProcedure(client, priority.waitForPriority());
-          if (client.sharedStore && retry.reserveMs > 0)
-            yield* runProcedure(client, client.sharedStore.reserve(retry.reserveMs));
+          // 1. Wait while another thread has priority. In a shared store, reserve the write lock.
+          const wait = this.#order.beforeAttempt(call.checked.readOnly);
+          if (wait !== undefined) yield* runProcedure(client, wait);
 
           // 2. Play the log to its tail. The position of the views becomes the snapshot.
           yield* this.#catchUp(call.checked, retry.wasTrimmed);
@@ -210,16 +207,15 @@ export class Transactions {
         // 6. Return the result, or throw the error.
         if (attempt.status === 'failed') throw attempt.error;
         if (attempt.status === 'succeeded') {
-          if (attempt.record !== undefined) priority.onCommit();
+          hasCommitted = attempt.record !== undefined;
           return attempt.result;
         }
 
         // 7. After a conflict, ask the other writers to wait, and start again.
-        retry = this.#prepareRetry(attempt, retry, startedMs);
+        retry = this.#prepareRetry(attempt, retry);
       }
     } finally {
-      client.sharedStore?.cancelReservation();
-      priority.end();
+      this.#order.end(hasCommitted);
     }
   }
 
@@ -229,17 +225,27 @@ export class Transactions {
    * For the gain, see `tangolog bench plain-loops`, row "transaction".
    */
   #tryInCall<T>(call: TransactionCall<T>): Attempt<T> | undefined {
-    const { client, link, openState, playback, fastPath, calls } = this.#context;
-    const { checked, generation } = call;
-    if (checked.stale || checked.signal?.aborted) return undefined;
+    const { client, calls } = this.#context;
+    const { stale, signal, readOnly } = call.checked;
+    if (stale || signal?.aborted || calls.isPending || client.flight.isOnStack) return undefined;
+    if (this.#order.beforeAttempt(readOnly) !== undefined) return undefined;
+    try {
+      return this.#tryFirstAttempt(call);
+    } finally {
+      this.#order.end(false);
+    }
+  }
+
+  #tryFirstAttempt<T>(call: TransactionCall<T>): Attempt<T> | undefined {
+    const { client, link, openState, playback, fastPath } = this.#context;
+    const { generation } = call;
     if (client.sharedStore?.trySync() === false) return undefined;
     // Catch up FIRST: an entry that is played here may close the fast path.
     if (!client.isTail(playback.position)) {
       this.#checkCall();
       if (!playback.tryPlayTo(client.tail())) return undefined;
     }
-    // The fast path is closed while another thread has priority.
-    if (calls.isPending || client.flight.isOnStack || !fastPath.tryOpen()) return undefined;
+    if (!fastPath.tryOpen()) return undefined;
     const attempt = this.#runBody(call, false);
     const { record } = attempt;
     if (record === undefined) return attempt;
@@ -335,7 +341,7 @@ export class Transactions {
     this.isReadOnly = readOnly;
     this.#durability = durability;
     try {
-      const result = checkResult(body());
+      const result = checkResult(this.#reservations ? this.#reservations.run(body, transaction) : body());
       if (transaction.isSnapshotTrimmed) attempt.trimmed();
       else attempt.returned(result, transaction.toCommitRecord());
     } catch (error) {
@@ -370,15 +376,11 @@ export class Transactions {
   }
 
   /** Reports an attempt that had a conflict or read a trimmed value, and plans the next attempt. */
-  #prepareRetry({ status, record }: Attempt<unknown>, last: Retry, startedMs: number): Retry {
-    const { client, priority, directory } = this.#context;
+  #prepareRetry({ status, record }: Attempt<unknown>, last: Retry): Retry {
+    const { client, directory } = this.#context;
     const attempts = last.attempts + 1;
     const streams = new Set(record?.reads.map(({ object }) => streamOf(object)));
-    priority.onConflict(attempts, streams.size === 1 ? [...streams][0] : ANY_STREAM);
-    const attemptMs = client.context.now() - startedMs;
-    // A reservation cannot outlast RESERVED_MS_MAX, so for a longer attempt it would only delay others.
-    const isReserving = client.sharedStore !== undefined && attemptMs <= RESERVED_MS_MAX;
-    const reserveMs = isReserving ? Math.max(RESERVE_MS_MIN, 2 * last.reserveMs, 2 * attemptMs) : 0;
+    this.#order.onConflict(attempts, streams.size === 1 ? [...streams][0] : ANY_STREAM);
     if (record !== undefined) {
       client.counters.add(Counter.CONFLICTS);
       publish('conflict', () => ({
@@ -390,7 +392,7 @@ export class Transactions {
       }));
     }
     const wasTrimmed = status === 'trimmed';
-    return { attempts, trimmed: last.trimmed + (wasTrimmed ? 1 : 0), wasTrimmed, reserveMs };
+    return { attempts, trimmed: last.trimmed + (wasTrimmed ? 1 : 0), wasTrimmed };
   }
 
   /** Runs a nested transaction under a savepoint. If it throws, its changes are rolled back. */

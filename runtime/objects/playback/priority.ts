@@ -53,7 +53,20 @@ const CONSUMER_MS = 200;
 /** How long producers wait for a consumer that has caught up and keeps appending. */
 export const CONSUMER_SHARE_MS_MAX = 16;
 
-export class Priority {
+/**
+ * Keeps the transactions of different threads from aborting each other. Priority implements it, and so does
+ * Reservations for a shared store. A thread runs one transaction at a time.
+ */
+export interface TransactionOrder {
+  /** Returns the steps of a wait, if the next attempt cannot begin yet. */
+  beforeAttempt(isReadOnly: boolean): Procedure<void> | undefined;
+  /** Reports that the transaction has had its `conflicts`-th conflict, caused by a change in `stream`. */
+  onConflict(conflicts: number, stream: StreamId): void;
+  /** Reports that the transaction has ended, and whether it has changed anything. */
+  end(hasCommitted: boolean): void;
+}
+
+export class Priority implements TransactionOrder {
   readonly #client: LogClient;
   readonly #playback: Pick<Playback, 'position' | 'tryPlayTo'>;
   #hasRequested = false;
@@ -75,7 +88,10 @@ export class Priority {
     return owner > 0 || (owner < 0 && views.contested() === CONSUMING - stream);
   }
 
-  /** Reports that a transaction has had its `conflicts`-th conflict, caused by a change in `stream`. */
+  beforeAttempt(): Procedure<void> | undefined {
+    return this.mustYield ? this.waitForPriority() : undefined;
+  }
+
   onConflict(conflicts: number, stream: StreamId): void {
     if (conflicts >= CONFLICTS_MAX)
       this.#request(conflicts < CONFLICTS_BEFORE_EXCLUSIVE ? stream : ANY_STREAM);
@@ -112,9 +128,10 @@ export class Priority {
   }
 
   /** Gives up priority after a catch-up or a transaction, except for the grace period after onCommit(). */
-  end(): void {
-    const { incarnation, memory } = this.#client;
-    if (this.#hasRequested) memory.views.unlock(AdvisoryLock.PRECEDENCE, incarnation);
+  end(hasCommitted = false): void {
+    if (!this.#hasRequested) return;
+    if (hasCommitted) return this.onCommit();
+    this.#client.memory.views.unlock(AdvisoryLock.PRECEDENCE, this.#client.incarnation);
     this.#hasRequested = false;
   }
 

@@ -91,8 +91,8 @@ export const NOTICE_MUTANTS: readonly Mutant[] = [
     file: 'shared-memory/lane',
     edits: [
       [
-        '!sequencer.tryLock(incarnation);',
-        '!sequencer.tryLock(incarnation) && !sequencer.isLockedPermanently();',
+        'while (!sequencer.tryLock(incarnation))',
+        'while (!sequencer.tryLock(incarnation) && !sequencer.isLockedPermanently())',
       ],
     ],
     seenBy: [TEST, 'the log has moved'],

@@ -10,7 +10,12 @@ import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { STORE_NAME } from '../../../runtime/store/store-file.ts';
-import { directoryIdOf, openWriteLock } from '../../../runtime/store/store-lock.ts';
+import { directoryIdOf } from '../../../runtime/store/store-lock.ts';
+import { openPage, privatePage } from '../../../runtime/processes/page-mapping.ts';
+import { openWriteLock } from '../../../runtime/processes/store-access.ts';
+import { diskFileOn } from '../../../runtime/store/disk-folder.ts';
+import { listProcesses } from '../../../runtime/store/process-files.ts';
+import { readHeader } from '../../../runtime/store/store-shape.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
@@ -73,12 +78,19 @@ export class SharedDirectory {
   async withWriteLock(action: () => Promise<unknown>): Promise<void> {
     const { directory } = this;
     const log = await openFile(join(directory, STORE_NAME), 'r+');
-    const lock = await openWriteLock(log, { directory, directoryId: directoryIdOf(directory) });
+    const file = diskFileOn(log.fd, directory);
+    const store = { file, shape: readHeader(file, STORE_NAME).shape };
+    const name = listProcesses(directory).find(({ page }) => page !== undefined)?.page;
+    const location = { directory, directoryId: directoryIdOf(directory) };
+    const mapped = (name && openPage(name)) ?? privatePage();
+    const access = await openWriteLock(log, store, location, mapped);
+    const lock = access.newLock();
     try {
       await until('the write lock is free', () => lock.tryLock());
-      await action().finally(lock.unlock);
+      await action().finally(() => lock.unlock());
     } finally {
-      await Promise.all([lock.close(), log.close()]);
+      await access.close();
+      await log.close();
     }
   }
 

@@ -134,7 +134,7 @@ posixTest('gives the side files the mode of the log, and reuses the files', asyn
 test('stops waiting for a process that makes no progress in opening the store', async () => {
   fs.mkdirSync(shared.directory);
   const lock = await lockDirectory(shared.directory, 'join');
-  const failure = await failureOf(waitForDirectory(shared.directory, ['join'], undefined, 10));
+  const failure = await failureOf(waitForDirectory(shared.directory, ['join'], { stalledMs: 10 }));
   await lock.release();
   assert.match(failure, new RegExp(`^ERR_TIMEOUT: .* while it opens .* pid=${process.pid};`));
 });

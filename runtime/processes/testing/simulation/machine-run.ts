@@ -12,6 +12,8 @@ import type { StoreHistory } from './store-history.ts';
 import { OPERATIONS, type OperationName, StoreOperations } from './store-operations.ts';
 
 const PROCESSES_MAX = 3;
+/** The most steps that other threads make while a joining process pauses. */
+const WAIT_STEPS_MAX = 12;
 /** How many steps an operation may need once the faults have stopped. */
 const LIVENESS_STEPS = 2000;
 /** These points are rare, so a fault is more likely at each of them, by this factor. */
@@ -69,7 +71,16 @@ export class MachineRun {
       failedSync: sometimes(sometimes(0.03)),
     };
     machine.onPoint = (thread, point) => this.#atPoint(thread, point);
-    machine.onNoWriters = () => history.beginRecovery(this.#windowEnd());
+    // In some runs, a process may have another lock page, or a thread may fail to map its page.
+    const [otherPage, privatePage] = [sometimes(0.4), sometimes(sometimes(0.1))];
+    machine.tokenFor = (token) => {
+      if (random.chance(privatePage)) return 0;
+      return token ?? (random.chance(otherPage) ? 2 : 1);
+    };
+    machine.onWait = () => {
+      for (let steps = random.below(WAIT_STEPS_MAX); steps > 0; steps--) this.#step();
+    };
+    machine.locks.onNoWriters = () => history.beginRecovery(this.#windowEnd());
   }
 
   /** Runs `count` steps, or fewer if the power fails. */
@@ -150,8 +161,10 @@ export class MachineRun {
   #step(): void {
     const [random, chances] = [this.#random, this.#chances];
     const all = [...this.#setup.processes];
-    // Processes open the store one at a time.
-    const mayJoin = all.length < PROCESSES_MAX && all.every(({ isOpen }) => isOpen);
+    // No process opens the store while the first one does, or while only joining processes are left.
+    const isBusy = !all.every(({ isOpen, isJoiningLater }) => isOpen || isJoiningLater);
+    const hasMembers = all.length === 0 || all.some(({ record }) => record.process > 0);
+    const mayJoin = all.length < PROCESSES_MAX && !isBusy && hasMembers;
     this.#stepsLeft--;
     if (this.crashed !== undefined) return;
     if (!this.#isCalm && mayJoin && random.chance(all.length === 0 ? 1 : 0.1)) return this.#join();

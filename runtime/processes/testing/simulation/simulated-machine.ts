@@ -1,5 +1,5 @@
 /**
- * The machine on which simulated processes share a store: a clock, a scheduler, the write lock, and each
+ * The machine on which simulated processes share a store: a clock, a scheduler, the locks, and each
  * thread's descriptor of the file. It lasts until the power fails or the run ends.
  *
  * All threads share one stack. At each *point*, such as a file call, other threads may run nested inside the
@@ -10,7 +10,7 @@ import { assert } from '../../../../shared-memory/assert.ts';
 import type { OpenFile } from '../../../store/file-system.ts';
 import { STORE_NAME } from '../../../store/store-file.ts';
 import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
-import type { MemberParts } from '../../store-member.ts';
+import { SimulatedLocks } from './simulated-locks.ts';
 
 /** How many threads can be interrupted at once. */
 const DEPTH_MAX = 3;
@@ -84,11 +84,12 @@ export class SimulatedMachine {
   hasFailed = false;
   /** Called at each point. It may run other threads, kill any thread, or cut the power. */
   onPoint: (thread: MachineThread, point: string) => void = () => {};
-  /** Called when a joining process learns that it has to recover the store. */
-  onNoWriters: () => void = () => {};
+  /** Called while a joining process waits. It may run other threads. */
+  onWait: () => void = () => {};
+  /** Returns the token of the lock page for a new process, or for a new thread of a process with `token`. */
+  tokenFor: (token?: number) => number = () => 1;
+  readonly locks = new SimulatedLocks(this);
   readonly #threads: MachineThread[] = [];
-  readonly #writers: MachineThread[] = [];
-  #lockHolder: MachineThread | undefined;
   #depth = 0;
 
   constructor(disk: SimulatedDisk, random: Random, recorder: Recorder) {
@@ -113,31 +114,6 @@ export class SimulatedMachine {
       this.#depth--;
     }
     thread.checkAlive();
-  }
-
-  holdsLock(thread: MachineThread): boolean {
-    return this.#lockHolder === thread;
-  }
-
-  /** Returns the thread's calls for the write lock. The system releases the lock of a dead thread. */
-  writeLockOf(thread: MachineThread): MemberParts['writeLock'] {
-    return {
-      tryLock: () => {
-        this.point(thread, 'lock');
-        if (this.#lockHolder?.isDead === false) return false;
-        this.#lockHolder = thread;
-        return true;
-      },
-      unlock: () => {
-        if (this.#lockHolder === thread) this.#lockHolder = undefined;
-      },
-      addWriter: () => void this.#writers.push(thread),
-      mayHaveWriters: () => {
-        const hasWriters = this.#writers.some(({ isDead }) => !isDead);
-        if (!hasWriters) this.onNoWriters();
-        return hasWriters;
-      },
-    };
   }
 
   /** Opens the store's file for `thread`. */

@@ -36,6 +36,8 @@ const SEQUENCER_POINTS = ['grantNext', 'raiseWindowMark', 'setTail'];
 /** The sequencer's methods that `finally` blocks call. A dead thread must not run them while it unwinds. */
 const SEQUENCER_CLEANUPS = ['unlock', 'recover'];
 
+const [JOIN_ATTEMPTS_MAX, JOIN_PAUSE_MS] = [6, 20];
+
 export interface ProcessSetup {
   readonly machine: SimulatedMachine;
   readonly shape: StoreShape;
@@ -65,18 +67,22 @@ export class SimulatedProcess {
   /** The fields of the process's record. The number is 0 until the record has been written. */
   readonly record = { process: 0, trimMark: 0 };
   isOpen = false;
+  /** Set if the process is not the first. It then lets other processes open the store meanwhile. */
+  isJoiningLater = false;
   /** Whether the process is frozen and its lease has expired, and whether that has ever happened. */
   isFrozen = false;
   wasFrozen = false;
   readonly #setup: ProcessSetup;
   readonly #buffers;
   readonly #actors = new Map<ActorId, { thread: MachineThread; receive(message: Message): void }>();
+  readonly #token: number;
   #member: StoreMember | undefined;
   #ownerFlight: Flight | undefined;
 
   constructor(setup: ProcessSetup, name: string) {
     this.#setup = setup;
     this.name = name;
+    this.#token = setup.machine.tokenFor();
     ({ memory: this.memory, buffers: this.#buffers } = smallLog({
       ...setup.sizes,
       isShared: true,
@@ -101,7 +107,7 @@ export class SimulatedProcess {
     const parts = {
       store,
       memory,
-      writeLock: machine.writeLockOf(owner),
+      writeLock: machine.locks.accessOf(owner, store, this.#token),
       now: () => machine.nowMs,
     };
     const register = (threads: number, trimMark: number): number => {
@@ -125,8 +131,14 @@ export class SimulatedProcess {
     const member = new StoreMember(parts);
     const { cursor } = member;
     const numberOf = () => record.process || register(cursor.last.threads, cursor.last.trimMark);
-    // The holder of the lock is interrupted by this thread, so waiting would be in vain.
-    if (!member.tryJoin(numberOf)) return this.kill();
+    this.isJoiningLater = !isFirst;
+    for (let attempts = 1; !member.tryJoin(numberOf); attempts++) {
+      // The holder of the lock may be interrupted by this thread, so waiting can be in vain.
+      if (attempts === JOIN_ATTEMPTS_MAX) return this.kill();
+      machine.nowMs += JOIN_PAUSE_MS;
+      machine.onWait();
+      owner.checkAlive();
+    }
     if (!isFirst) fillFrom(store, memory, member.contents());
     setProcessNumber(memory, record.process, isFirst ? 0 : cursor.last.number);
     this.#member = member;
@@ -309,10 +321,7 @@ export class SimulatedProcess {
     return {
       store: { file, shape },
       isCurrentFile: () => true,
-      ...machine.writeLockOf(thread),
-      nap: (ms) => {
-        machine.nowMs += ms;
-      },
+      ...machine.locks.accessOf(thread, { file, shape }, machine.tokenFor(this.#token)),
       growTo: file.growTo,
       watch: () => undefined,
       processes: () => [],

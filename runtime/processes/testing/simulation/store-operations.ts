@@ -94,7 +94,7 @@ export class StoreOperations {
   /** Reserves the next batch, and then uses, cancels or abandons the reservation. */
   *reserve(): Procedure<void> {
     const { file } = this.#own;
-    yield* file.reserve(this.#random.logarithmic(1, 100));
+    yield* file.reserve(this.#random.logarithmic(1, 100)) ?? pause(0);
     this.#mark('batch reserved');
     yield* pause(0);
     if (this.#random.chance(0.5)) yield* this.append();

@@ -1,0 +1,136 @@
+/** The lock pages and the system's locks of the simulated machine. It checks that there is one writer. */
+import { assert } from '../../../../shared-memory/assert.ts';
+import { LOCK_PAGE_BYTES, LockPage } from '../../../../shared-memory/lock-page.ts';
+import { replace } from '../../../simulation/simulated-memory.ts';
+import type { PageUsers } from '../../../store/page-users.ts';
+import type { StoreFile } from '../../../store/store-file.ts';
+import { PageLock } from '../../page-lock.ts';
+import type { WriteAccess } from '../../store-access.ts';
+import type { MachineThread, SimulatedMachine } from './simulated-machine.ts';
+
+/** The methods of a page that are points, both before and after the call. */
+const PAGE_POINTS = ['tryReserve', 'tryBeginWrite', 'endWrite', 'setClaim'];
+
+interface User {
+  readonly thread: MachineThread;
+  readonly token: number;
+  readonly id: number;
+}
+
+export class SimulatedLocks {
+  /** Called when a joining process learns that it has to recover the store. */
+  onNoWriters: () => void = () => {};
+  readonly #machine: SimulatedMachine;
+  readonly #pages = new Map<number, ArrayBuffer>();
+  readonly #users: User[] = [];
+  readonly #recorded: MachineThread[] = [];
+  #systemHolder: MachineThread | undefined;
+  #writer: MachineThread | undefined;
+
+  constructor(machine: SimulatedMachine) {
+    this.#machine = machine;
+  }
+
+  /** Adds a thread to the users of the page with this token, or of a private page if the token is 0. */
+  accessOf(thread: MachineThread, store: StoreFile, token: number): WriteAccess {
+    const machine = this.#machine;
+    const page = this.#pageFor(thread, token);
+    const parts = {
+      page,
+      users: this.#addUser({ thread, token, id: page.nextId() }),
+      systemLock: this.#systemLockOf(thread),
+      store,
+      now: () => machine.nowMs,
+      nap: (ms: number) => void (machine.nowMs += ms),
+    };
+    return {
+      newLock: () => this.#checked(thread, new PageLock(parts), page),
+      addWriter: () => void this.#recorded.push(thread),
+      mayHaveWriters: () => {
+        const hasWriters = this.#recorded.some(({ isDead }) => !isDead);
+        if (!hasWriters) this.onNoWriters();
+        return hasWriters;
+      },
+    };
+  }
+
+  #pageFor(thread: MachineThread, token: number): LockPage {
+    const machine = this.#machine;
+    const buffer = this.#pages.get(token) ?? new ArrayBuffer(LOCK_PAGE_BYTES);
+    const page = new LockPage(buffer);
+    if (token !== 0) this.#pages.set(token, buffer);
+    page.identify(token, 0);
+    for (const name of PAGE_POINTS) {
+      replace(page, name, (method) => (...values) => {
+        machine.point(thread, name);
+        const result = method(...values);
+        machine.point(thread, name);
+        return result;
+      });
+    }
+    return page;
+  }
+
+  #addUser(own: User): PageUsers {
+    this.#users.push(own);
+    const hasUser = (matches: (user: User) => boolean): boolean => {
+      const isFound = this.#users.some((one) => one !== own && !one.thread.isDead && matches(one));
+      this.#machine.point(own.thread, 'the return of a test of the users');
+      return isFound;
+    };
+    return {
+      id: own.id,
+      isAlive: (id) => {
+        const isAlive = hasUser((user) => user.token === own.token && user.id === id);
+        if (!isAlive) this.#machine.recorder.mark('lock taken from a dead writer');
+        return isAlive;
+      },
+      isPageUsed: (token) => {
+        const isUsed = hasUser((user) => user.token === token);
+        if (isUsed) this.#machine.recorder.mark('waited for the claim of another page');
+        return isUsed;
+      },
+      hasOtherPage: (countsPrivate) =>
+        hasUser(({ token }) => (token === 0 ? countsPrivate : token !== own.token)),
+      leave: () => {},
+    };
+  }
+
+  /** The system releases the lock of a dead thread. */
+  #systemLockOf(thread: MachineThread) {
+    return {
+      tryLock: (): boolean => {
+        this.#machine.point(thread, 'lock');
+        if (this.#systemHolder?.isDead === false) return false;
+        this.#systemHolder = thread;
+        return true;
+      },
+      unlock: (): void => {
+        if (this.#systemHolder === thread) this.#systemHolder = undefined;
+      },
+    };
+  }
+
+  #checked(thread: MachineThread, lock: PageLock, page: LockPage): PageLock {
+    const endWriting = (): void => {
+      if (this.#writer === thread) this.#writer = undefined;
+    };
+    replace(lock, 'tryLock', (tryLock) => () => {
+      if (!tryLock()) return false;
+      assert(this.#writer?.isDead !== false, 'one thread has the write lock at a time');
+      if (this.#systemHolder !== thread) this.#machine.recorder.mark('locked under a claim');
+      this.#writer = thread;
+      return true;
+    });
+    replace(lock, 'unlock', (unlock) => () => {
+      endWriting();
+      return unlock();
+    });
+    // A thread that gives the claim up writes nothing afterwards.
+    replace(page, 'setClaim', (setClaim) => (claim) => {
+      if (this.#systemHolder !== thread) endWriting();
+      return setClaim(claim);
+    });
+    return lock;
+  }
+}

@@ -1,0 +1,144 @@
+/**
+ * The lock page of a shared store: memory that its processes map (runtime/processes/page-lock.ts). Nothing in
+ * it outlives them. Each thread that uses the page has an id.
+ *
+ *    0 +---------------------------------------------------------------+
+ *      | the page's token and nonce, the last id, and the claim        |
+ *   64 +---------------------------------------------------------------+
+ *      | the lock word: 0, or twice the holder's id, plus 1 if the     |
+ *      | holder is writing                                             |
+ *      | the length of the reservation, in microseconds                |
+ *      | the id of the thread that is next in line, or 0               |
+ *      | the file offset of a recent batch, divided by 8               |
+ *      | the version, which is odd while a thread is writing           |
+ *      +---------------------------------------------------------------+
+ *
+ * Only the thread that is writing changes the claim and the version.
+ */
+import { LONG_BYTES } from './words.ts';
+
+export const LOCK_PAGE_BYTES = 4096;
+/** Ids are above 0 and below this number. */
+export const PAGE_ID_END = 2 ** 22;
+export const FREE = 0;
+
+const [TOKEN, NONCE, LAST_ID, CLAIM] = [0, 1, 2, 3];
+const [LOCK, RESERVED_US, NEXT, LAST_BATCH, VERSION] = [16, 17, 18, 19, 20];
+const WRITING = 1;
+/** The version wraps around early, so that it stays a small integer in V8. */
+const VERSION_MASK = 2 ** 30 - 1;
+
+/** With CHANGING, the store's header may name this page, but writers must not rely on that. */
+export const Claim = { NONE: 0, CHANGING: 1, HELD: 2 } as const;
+export type Claim = (typeof Claim)[keyof typeof Claim];
+
+export function holderOf(lockWord: number): number {
+  return lockWord >> 1;
+}
+
+/** Applies to a lock word and to a version. */
+export function isWriting(word: number): boolean {
+  return (word & WRITING) !== 0;
+}
+
+export class LockPage {
+  #words: Int32Array;
+
+  /** Without a buffer, the page is private to the calling thread, and its token is 0. */
+  constructor(buffer: ArrayBufferLike = new ArrayBuffer(LOCK_PAGE_BYTES)) {
+    this.#words = new Int32Array(buffer);
+  }
+
+  /** Call it BEFORE another thread can find the page. */
+  identify(token: number, nonce: number): void {
+    Atomics.store(this.#words, NONCE, nonce);
+    Atomics.store(this.#words, TOKEN, token);
+  }
+
+  get token(): number {
+    return Atomics.load(this.#words, TOKEN);
+  }
+
+  get nonce(): number {
+    return Atomics.load(this.#words, NONCE);
+  }
+
+  /** Continues with a private page. Call it BEFORE the memory is unmapped. */
+  detach(): void {
+    this.#words = new Int32Array(VERSION + 1);
+  }
+
+  nextId(): number {
+    return 1 + ((Atomics.add(this.#words, LAST_ID, 1) >>> 0) % (PAGE_ID_END - 1));
+  }
+
+  claim(): Claim {
+    return Atomics.load(this.#words, CLAIM) as Claim;
+  }
+
+  setClaim(claim: Claim): void {
+    Atomics.store(this.#words, CLAIM, claim);
+  }
+
+  lockWord(): number {
+    return Atomics.load(this.#words, LOCK);
+  }
+
+  /** Reserves the lock for `ms`, if the lock word is still `expected`. */
+  tryReserve(id: number, expected: number, ms: number): boolean {
+    const words = this.#words;
+    if (Atomics.compareExchange(words, LOCK, expected, 2 * id) !== expected) return false;
+    // A plain store is enough, because safety does not depend on the length.
+    words[RESERVED_US] = 1000 * ms;
+    return true;
+  }
+
+  reservedMs(): number {
+    return this.#words[RESERVED_US] / 1000;
+  }
+
+  /** Ends the reservation of `id`, if it has one. */
+  cancel(id: number): void {
+    if (this.#words[LOCK] === 2 * id) Atomics.compareExchange(this.#words, LOCK, 2 * id, FREE);
+  }
+
+  /** Returns the version before this write, or -1 if `id` has lost its reservation. */
+  tryBeginWrite(id: number): number {
+    const words = this.#words;
+    if (Atomics.compareExchange(words, LOCK, 2 * id, 2 * id + WRITING) !== 2 * id) return -1;
+    // The version is odd already if the last writer has died.
+    return Atomics.or(words, VERSION, WRITING);
+  }
+
+  /** Releases the lock, and returns the version after this write. */
+  endWrite(): number {
+    const words = this.#words;
+    const version = (words[VERSION] + 1) & VERSION_MASK;
+    // Advance the version BEFORE the next writer can begin.
+    Atomics.store(words, VERSION, version);
+    Atomics.store(words, LOCK, FREE);
+    return version;
+  }
+
+  version(): number {
+    return Atomics.load(this.#words, VERSION);
+  }
+
+  /** Returns the file offset of a recent batch. It is only a hint, and may be wrong. */
+  lastBatch(): number {
+    return (this.#words[LAST_BATCH] >>> 0) * LONG_BYTES;
+  }
+
+  setLastBatch(offset: number): void {
+    this.#words[LAST_BATCH] = offset / LONG_BYTES;
+  }
+
+  next(): number {
+    return Atomics.load(this.#words, NEXT);
+  }
+
+  /** Replaces the thread that is next in line, if that is still `expected`. */
+  tryReplaceNext(expected: number, id: number): boolean {
+    return Atomics.compareExchange(this.#words, NEXT, expected, id) === expected;
+  }
+}
