@@ -10,6 +10,7 @@ require.resolve('../actors/cwd-fallback.cjs');
 require.resolve('comlink');
 require.resolve('comlink/dist/umd/node-adapter.js');
 require.resolve('croner');
+require.resolve('koffi');
 require.resolve('piscina');
 
 // Name the addon of every platform, because a server may be built on one platform and run on another.

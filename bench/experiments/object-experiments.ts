@@ -397,21 +397,20 @@ export const objects = pointsExperiment({
   },
 });
 
-const NANOSECONDS_PER_US = 1000;
-
 /** The results that are reported for each point. */
 const RESULTS = [
-  { name: 'warm', unit: 'calls/s' },
-  { name: 'cold', unit: 'calls/s', figure: 'cold_rate_per_s' },
-  { name: 'longest call, warm', unit: 'ns', figure: 'latency_max_us', factor: NANOSECONDS_PER_US },
-  {
-    name: 'longest call, cold',
-    unit: 'ns',
-    figure: 'cold_latency_max_us',
-    factor: NANOSECONDS_PER_US,
-  },
+  { name: 'warm', unit: 'calls/s', remark: fairnessOf('') },
+  { name: 'cold', unit: 'calls/s', figure: 'cold_rate_per_s', remark: fairnessOf('cold_') },
   { name: 'RSS', unit: 'MiB', figure: 'rss_bytes', factor: 1 / MIB },
 ] as const;
+
+/** Describes the longest call, and the calls of the slowest process as a share of the mean. */
+function fairnessOf(prefix: string): NonNullable<Row['remark']> {
+  return (figures) => {
+    const longestMs = Math.ceil(figures[`${prefix}latency_max_us`] / 1000);
+    return `${longestMs} ms, ${Math.round(100 * figures[`${prefix}slowest_share`])} %`;
+  };
+}
 
 /** The experiment on processes that share a directory, compared with lmdb and SQLite. */
 export const processes = pointsExperiment({
@@ -424,27 +423,37 @@ export const processes = pointsExperiment({
     fewerProcesses: { quick: [], default: [], full: [1, 2] },
     windows: { quick: [1], default: [1], full: [1, 64] },
     durabilities: { quick: ['later'], full: ['disk', 'later'] },
-    reads: { quick: true, default: false, full: true },
-    /** tangolog always has the workload's warm-up of 11 s. The peers are mostly native code. */
-    peerWarmUpMs: { quick: 2000, default: 2000, full: 11_000 },
+    /** Adds reads without and with a writer, updates between other work, and 100,000 keys. */
+    otherLoads: { quick: true, default: false, full: true },
+    /** The same for every store. Four processes on two cores need 10 s until V8 has optimized tangolog. */
+    warmUpMs: { quick: 2000, default: 11_000, full: 11_000 },
     seconds: { quick: 0.1, default: 1.5, full: 3 },
     repeats: { quick: 1, full: 1 },
   },
-  rows({ processes: count, fewerProcesses, windows, durabilities, reads, peerWarmUpMs: warmUpMs }) {
-    const update = { operation: 'update', processes: count, durability: 'later', window: 1 };
+  rows({ processes: count, fewerProcesses, windows, durabilities, otherLoads, warmUpMs }) {
+    const plain = { processes: count, durability: 'later', window: 1, keys: 1000 };
+    const update = { operation: 'update', ...plain, workUs: 0, extraUpdates: 0 };
+    const others = [
+      { operation: 'read' },
+      { operation: 'read', extraUpdates: 1000 },
+      { workUs: 50 },
+      { durability: 'disk', window: 64, keys: 100_000 },
+    ];
     const points: Knobs[] = [
       ...durabilities.flatMap((durability) =>
         windows.map((window) => ({ ...update, durability, window })),
       ),
       ...fewerProcesses.map((fewer) => ({ ...update, processes: fewer })),
-      ...(reads ? [{ ...update, operation: 'read', durability: 'disk' }] : []),
+      ...(otherLoads ? others.map((other) => ({ ...update, ...other })) : []),
     ];
     return RESULTS.flatMap((result) =>
       points.map((knobs): Row => {
-        const workload = 'processes';
-        const peerIn = (store: string) => ({ workload, knobs: { ...knobs, store, warmUpMs } });
-        const peers = { lmdb: peerIn('lmdb'), sqlite: peerIn('sqlite') };
-        return { ...result, parameters: knobs, workload, knobs, peers };
+        const pointIn = (store: string) => ({
+          workload: 'processes',
+          knobs: { ...knobs, store, warmUpMs },
+        });
+        const peers = { lmdb: pointIn('lmdb'), sqlite: pointIn('sqlite') };
+        return { ...result, parameters: knobs, ...pointIn('tangolog'), peers };
       }),
     );
   },
@@ -472,7 +481,12 @@ function experimentOf(name: string, clientsAs: string, durability: string) {
         const knobs = { ...parameters, clientsAs, warmUpMs };
         const pointIn = (store: string) => ({ workload: 'ycsb', knobs: { ...knobs, store } });
         const peers = { lmdb: pointIn('lmdb'), sqlite: pointIn('sqlite') };
-        return { name: 'YCSB', unit: 'operations/s', parameters, ...pointIn('tangolog'), peers };
+        const row = { name: 'YCSB', unit: 'operations/s', parameters, peers } as const;
+        return {
+          ...row,
+          ...pointIn('tangolog'),
+          ...(clientsAs === 'processes' && { remark: fairnessOf('') }),
+        };
       }),
   });
 }

@@ -41,6 +41,8 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Point
   readonly figure?: string;
   /** The histogram to report if the unit is `ns` and there is no `figure`. Defaults to `latency`. */
   readonly histogram?: string;
+  /** Returns a short text to show beside the value of tangolog, and beside that of each peer. */
+  readonly remark?: (figures: Metrics) => string;
   /** The metric is multiplied by this factor. */
   readonly factor?: number;
   /**
@@ -245,6 +247,11 @@ async function resultOf(row: Row, trials: readonly TrialResult[], points: Points
     const value = measuredValue(point);
     if (value !== undefined) peerValues[peer] = value;
   }
+  const remarks: Record<string, string> = {};
+  for (const [store, point] of Object.entries({ tangolog: row, ...peers })) {
+    const measured = points.trialsOf(point);
+    if (row.remark && measured?.length) remarks[store] = row.remark(mediansOf(measured));
+  }
   const given = typeof limit === 'object' ? measuredValue(limit) : limit;
   const limitValue = typeof given === 'function' ? await given(mediansOf(trials)) : given;
   return {
@@ -254,6 +261,7 @@ async function resultOf(row: Row, trials: readonly TrialResult[], points: Points
     ...summarize(row, trials),
     ...(limitValue === undefined ? {} : { limit: limitValue }),
     ...(peers === row.peers ? { peers: peerValues } : {}),
+    ...(row.remark && { remarks }),
   };
 }
 

@@ -124,15 +124,17 @@ function cellsOf(
   const [result, divisor] = found.flat();
   if (divisor) return [times(result.value / divisor.value)];
   const { value, unit } = result;
+  const remarkOn = (store: string): string =>
+    result.remarks?.[store] ? `; ${result.remarks[store]}` : '';
   const others = peers.map(([heading, name = heading]) => {
     const other = name === 'limit' ? result.limit : result.peers?.[name];
     if (typeof other !== 'number') return '–';
     const ratio = unit.endsWith('/s') ? value / other : other / value;
     comparisons.push({ ratio, label: `${row.label} (${heading})` });
     const verdict = ratio <= 1 / WIN_MIN ? `**${times(ratio)}, loss**` : times(ratio);
-    return `${humanise(other, unit)} (${verdict})`;
+    return `${humanise(other, unit)} (${verdict})${remarkOn(name)}`;
   });
-  return [describe(result), ...others];
+  return [describe(result) + remarkOn('tangolog'), ...others];
 }
 
 /** Formats a value with its evidence. */

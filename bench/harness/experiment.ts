@@ -49,6 +49,8 @@ export interface Result {
    * from a control such as the same load without a failure.
    */
   readonly peers?: Readonly<Record<string, number>>;
+  /** Short texts to show beside the values, by the name of the peer or `tangolog`. */
+  readonly remarks?: Readonly<Record<string, string>>;
   /** Filled in by `Report.add`. */
   readonly evidence?: Evidence;
 }

@@ -20,7 +20,7 @@ const WARM_UP = { operations: 20_000, roundMs: 300, rounds: 10 } as const;
  */
 const JOINT_WARM_UP_MS = 2000;
 /** The cold metrics cover this first part of a warm-up of fixed duration. */
-const COLD_MS_MAX = 2000;
+const COLD_MS_MAX = 5000;
 /** With a target rate, a paced load of this length lets the background work of the warm-up finish. */
 const SETTLE_MS = 100;
 /** The load starts this long after it is requested, so that all clients can start together. */
@@ -60,7 +60,7 @@ export class ClientGroup {
         for (const [i, { record }] of this.#clients.entries()) done[i] += record.operations;
       }
     } else if (warmUpMs > 0) {
-      const { answers, totals, operations } = await this.#run(() => ({
+      const { answers, totals, operations, slowestShare } = await this.#run(() => ({
         ms: Math.min(COLD_MS_MAX, warmUpMs),
         window,
       }));
@@ -68,6 +68,7 @@ export class ClientGroup {
         const elapsedMs = Math.max(...answers.map((answer) => answer.elapsedMs));
         this.figures.cold_rate_per_s = (1000 * operations) / elapsedMs;
         this.figures.cold_latency_max_us = totals().latency.maxValue / NANOSECONDS_PER_US;
+        this.figures.cold_slowest_share = slowestShare;
       }
       if (warmUpMs > COLD_MS_MAX) await this.#run(() => ({ ms: warmUpMs - COLD_MS_MAX, window }));
     }
@@ -99,6 +100,7 @@ export class ClientGroup {
     this.#addCounts([extra]);
     if (clientsAs === 'processes') {
       this.figures.rss_bytes = Math.max(...measured.answers.map(({ rssBytes }) => rssBytes));
+      this.figures.slowest_share = measured.slowestShare;
     }
     return { ...measured, extraOperations: this.#extra?.record.operations ?? 0 };
   }
@@ -141,7 +143,9 @@ export class ClientGroup {
       for (const record of records) record.addTo(sums);
       return sums;
     };
-    return { answers, operations, totals };
+    const fewest = Math.min(...records.map((record) => record.operations));
+    const slowestShare = (fewest * records.length) / (operations || 1);
+    return { answers, operations, totals, slowestShare };
   }
 
   #addCounts(answers: readonly (LoadAnswer | undefined)[]): void {

@@ -300,15 +300,19 @@ export const processes = builtIn('counter', {
     ]),
     store: choice('the store that holds the keys', BLOCKING_STORES),
     keys: range('number of keys', 1000, 1, 100_000),
+    workUs: range('other work after each call, in microseconds', 0, 0, 10_000),
+    extraUpdates: range('updates per second by one more process', 0, 0, 100_000),
     // Four processes on two cores need about 10 s until V8 has optimized tangolog's code.
     warmUpMs: range('duration of the load before the measurement', 11_000, 10, 60_000),
   },
-  check({ operation, window }) {
+  check({ operation, window, workUs }) {
+    if (workUs > 0 && window > 1) return `other work needs a window of 1: window=${window}`;
     if (operation === 'update' || window === 1) return undefined;
     return `read needs a window of 1, because reads block: window=${window}`;
   },
-  settings({ store, processes: clients, warmUpMs }) {
-    return { ...storeSettings(store), attach: true, clientsAs: 'processes', clients, warmUpMs };
+  settings({ store, processes: clients, warmUpMs, extraUpdates: extraClientRate }) {
+    const load = { clients, warmUpMs, extraClientRate };
+    return { ...storeSettings(store), attach: true, clientsAs: 'processes', ...load };
   },
   async setUp(context): Promise<CounterTask> {
     const { knobs, tango, afterLoad } = context;
@@ -320,7 +324,8 @@ export const processes = builtIn('counter', {
     await fill(created, { ...task, object: 'map', distribution: 'uniform' });
     afterLoad(async (outcome) => {
       await using counters = await openNumberMap(task, outcome.tango);
-      const updates = knobs.operation === 'update' ? outcome.operations : 0;
+      const measured = knobs.operation === 'update' ? outcome.operations : 0;
+      const updates = measured + (outcome.allCounts.extraUpdates ?? 0);
       checkSum(counters.blocking, knobs.keys, updates);
       return { figures: { verified_updates: updates } };
     });

@@ -3,16 +3,16 @@
  * then return all the data or a clear error. The code that reads the file gets every block in the long run,
  * in memory. The public calls, which take longer, get a selection. BLOCKS=1000 gives them every block too.
  */
-import { Random } from '../../actors/simulation/random.ts';
-import { SimulatedMachine } from '../../runtime/processes/testing/simulation/simulated-machine.ts';
-import { SimulatedDisk } from '../../runtime/store/testing/simulated-disk.ts';
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Random } from '../../actors/simulation/random.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { StoreMember } from '../../runtime/processes/store-member.ts';
+import { SimulatedMachine } from '../../runtime/processes/testing/simulation/simulated-machine.ts';
 import { smallLog } from '../../runtime/simulation/small-log.ts';
 import { NUMBER } from '../../runtime/store/batch.ts';
 import type { OpenFile } from '../../runtime/store/file-system.ts';
@@ -21,6 +21,7 @@ import { copyStore } from '../../runtime/store/store-copy.ts';
 import { STORE_NAME, type StoreFile } from '../../runtime/store/store-file.ts';
 import { StoreScanner } from '../../runtime/store/store-scanner.ts';
 import { readHeader } from '../../runtime/store/store-shape.ts';
+import { SimulatedDisk } from '../../runtime/store/testing/simulated-disk.ts';
 import { amount, inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
@@ -113,7 +114,10 @@ const FILE_READERS: Record<string, (store: StoreFile) => unknown> = {
   joining: (store) => {
     const sizes = { storageUnits: 1, replicas: 1, actorThreads: 1, attachMax: 1 };
     const { memory } = smallLog({ ...sizes, isKept: true, isShared: true });
-    const machine = new SimulatedMachine(new SimulatedDisk(), new Random(1), { trace() {}, mark() {} });
+    const machine = new SimulatedMachine(new SimulatedDisk(), new Random(1), {
+      trace() {},
+      mark() {},
+    });
     const writeLock = machine.locks.accessOf(machine.newThread('owner'), store, 1);
     writeLock.addWriter();
     let nowMs = 0;

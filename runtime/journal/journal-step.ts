@@ -10,7 +10,6 @@ import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { nextWindow } from '../store/begin-appends.ts';
 import type { FileCheck } from '../store/disk-folder.ts';
-import { GrowthLimit } from '../store/growth-limit.ts';
 import { HeaderMarks } from '../store/header-marks.ts';
 import type { LogBatches } from '../store/log-batches.ts';
 import { type SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
@@ -22,7 +21,6 @@ const MARK_MS = 50;
 export class JournalStep {
   readonly writer: SegmentWriter;
   readonly batches: LogBatches;
-  readonly growth: GrowthLimit;
   /** The grant window. It never shrinks, because that many positions may already have been granted. */
   window = 0;
   readonly #client: LogClient;
@@ -40,7 +38,6 @@ export class JournalStep {
   ) {
     this.#client = client;
     this.writer = writer;
-    this.growth = new GrowthLimit(writer.file, writer.segmentBytes);
     this.batches = batches;
     this.#isCurrentFile = isCurrentFile;
     this.#marks = new HeaderMarks(writer.file, client.memory.sharedFile.id);
@@ -132,42 +129,6 @@ export class JournalStep {
       },
       blocking: (call) => client.outsideFlight(call),
     });
-  }
-
-  /**
-   * Grows the file if its free space is below the reserve, which lets deletions succeed on a full disk
-   * (docs/operations/durability.md#a-full-disk), or if it is at a quota, which may have been raised. Only the
-   * journal calls this. Adds at most one segment, and returns whether it did.
-   * @param extraBytes The space that must be free besides the reserve.
-   */
-  ensureReserve(extraBytes = 0): boolean {
-    const { writer } = this;
-    const client = this.#client;
-    const isEnough = writer.freeBytes(0) >= client.space.reserveBytes + extraBytes;
-    if (isEnough && !this.growth.isAtQuota) return false;
-    const hasGrown = client.outsideFlight(() =>
-      this.growth.tryGrow(writer.bytes, client.context.now(), () => writer.segments.grow()),
-    );
-    client.memory.journalStats[JournalStat.FILE_BYTES] = writer.bytes;
-    this.publishFreeSpace();
-    return hasGrown;
-  }
-
-  /**
-   * Publishes how many more bytes the file can accept. Only the journal knows the free segments, so only the
-   * journal calls this.
-   */
-  publishFreeSpace(): void {
-    const { writer } = this;
-    const client = this.#client;
-    const growthBytes = client.outsideFlight(() =>
-      this.growth.bytes(writer.bytes, client.context.now()),
-    );
-    const { sequencer, usage } = client.memory;
-    usage.setDiskFree(writer.freeBytes(growthBytes));
-    // A trim that frees no segment counts as reclaimed, although only the next batch will record it.
-    const trimMark = sequencer.trimMark();
-    usage.setReclaimedTo(writer.segments.isFreedBy(trimMark) ? writer.trimMark : trimMark);
   }
 
   /** Advances the durable mark, wakes waiting threads, and allows the sequencer to grant more positions. */

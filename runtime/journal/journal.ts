@@ -29,9 +29,10 @@ import { type ActorThread, clientOn, type LogClient } from '../log/log-client.ts
 import { beginAppends, checkOverwrites, type OpenedStore } from '../store/begin-appends.ts';
 import { borrowedFolder, type FileCheck, fileCheck } from '../store/disk-folder.ts';
 import { isFailedSync, isFull, type StoreFolder } from '../store/file-system.ts';
+import { FileUpkeep } from '../store/file-upkeep.ts';
 import { LogBatches } from '../store/log-batches.ts';
 import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
-import { isWorthShrinking, ShrinkSchedule } from '../store/shrinking.ts';
+import { isWorthShrinking } from '../store/shrinking.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../store/store-file.ts';
 import { StoreScanner } from '../store/store-scanner.ts';
 import { evict } from '../store/window.ts';
@@ -104,7 +105,7 @@ export class Journal implements Actor {
   #requests: Request[] = [];
   /** Individually trimmed positions whose trim is not on disk yet. */
   readonly #trimmed = new Set<number>();
-  readonly #shrinking = new ShrinkSchedule();
+  readonly #upkeep: FileUpkeep;
   /** The current pause between two steps, without and with unanswered requests. */
   #pauseMs = FLUSH_MS;
   #retryMs = RETRY_MS;
@@ -132,6 +133,7 @@ export class Journal implements Actor {
   ) {
     this.#client = client;
     this.#folder = folder;
+    this.#upkeep = new FileUpkeep(client);
     this.#isCurrentFile = isCurrentFile;
     this.#waitForWake = waitForWake;
     if (opened === undefined) return;
@@ -218,7 +220,7 @@ export class Journal implements Actor {
     batches.collect(writer, writer.mark);
     steps.write(isClosed);
     try {
-      steps.ensureReserve();
+      this.#ensureReserve(steps);
       if (isWorthShrinking(writer.segments)) while (!steps.shrink(isClosed));
     } catch {
       // Shrinking is optional. The file already holds the whole log.
@@ -269,7 +271,7 @@ export class Journal implements Actor {
       this.#steps !== undefined && mark > this.#seenMark && !this.#hasRequests;
     this.#seenMark = mark;
     if (this.#steps !== undefined) evict(this.#client);
-    if (callersAreWriting && !this.#shrinking.isInProgress) {
+    if (callersAreWriting && !this.#upkeep.isShrinking) {
       const { memory, flight } = this.#client;
       return this.#pollIn(memory.threads.hasStandIn(flight.thread) ? STAND_IN_CHECK_MS : FLUSH_MS);
     }
@@ -278,7 +280,7 @@ export class Journal implements Actor {
       const steps = this.#tryLock(this.#client.membership.lives);
       writeLock.setWanted(steps === undefined && wasAsked);
       const hasWorked = steps !== undefined && this.#serve(steps);
-      const isBusy = hasWorked && (this.#shrinking.isInProgress || hasLargeBatch(steps));
+      const isBusy = hasWorked && (this.#upkeep.isShrinking || hasLargeBatch(steps));
       this.#pauseMs = isBusy ? BUSY_MS : Math.min(2 * this.#pauseMs, FLUSH_MS);
       this.#retryMs = hasWorked ? RETRY_MS : Math.min(2 * this.#retryMs, FLUSH_MS);
       const isBehind = hasWorked && this.#seenMark < this.#client.tail();
@@ -314,21 +316,18 @@ export class Journal implements Actor {
   /** Writes the next batch and answers requests. Needs the write lock. Returns false if it found no work. */
   #serve(steps: JournalStep): boolean {
     const { sequencer, writeLock } = this.#client.memory;
-    const { growth } = steps;
     const wantedBytes = this.#wantedBytes();
-    const hasGrown = wantedBytes > 0 && steps.ensureReserve(wantedBytes);
+    const hasGrown = wantedBytes > 0 && this.#ensureReserve(steps, wantedBytes);
     const hasWritten = this.#writeNext(steps, false);
     // Publish BEFORE waking or answering threads, which use the value to decide whether changes fit.
-    steps.publishFreeSpace();
+    this.#publishFreeSpace(steps);
     if (hasWritten) steps.announce();
     this.#seenMark = steps.writer.mark;
     sequencer.setRejectReason(0);
     this.#answer(SlotOutcome.OK, hasGrown);
-    if (hasWritten || growth.isAtQuota) steps.ensureReserve();
-    const nowMs = this.#client.context.now();
+    if (hasWritten || this.#upkeep.isAtQuota) this.#ensureReserve(steps);
     steps.markDurable();
-    const shrinks =
-      !hasGrown && this.#shrinking.isDue(steps.writer.segments, nowMs, growth.isAtQuota);
+    const shrinks = !hasGrown && this.#upkeep.isShrinkDue(steps.writer);
     if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;
     // Keep the lock if there is no spare segment, because callers would use the end of this segment, which is
@@ -349,16 +348,35 @@ export class Journal implements Actor {
     return bytes;
   }
 
+  /**
+   * Grows the file if it lacks `extraBytes` besides the reserve, which lets deletions succeed on a full disk
+   * (docs/operations/durability.md#a-full-disk). Adds at most one segment, and returns whether it did.
+   */
+  #ensureReserve(steps: JournalStep, extraBytes = 0): boolean {
+    const hasGrown = this.#upkeep.tryGrow(
+      steps.writer,
+      this.#client.space.reserveBytes + extraBytes,
+    );
+    this.#publishFreeSpace(steps);
+    return hasGrown;
+  }
+
+  /** Callers do not publish the free space, because only the journal knows the free segments. */
+  #publishFreeSpace({ writer }: JournalStep): void {
+    const trimMark = this.#client.memory.sequencer.trimMark();
+    // A trim that frees no segment counts as reclaimed, although only the next batch will record it.
+    this.#upkeep.publish(writer, writer.segments.isFreedBy(trimMark) ? writer.trimMark : trimMark);
+  }
+
   /** Runs one step of shrinking. Returns false if the disk was too full; the file must then be read again. */
   #tryShrink(steps: JournalStep): boolean {
     try {
-      if (steps.shrink()) this.#shrinking.finished(steps.writer.segments);
-      steps.publishFreeSpace();
+      this.#upkeep.shrink(() => (steps.shrink() ? steps.writer.segments : undefined));
+      this.#publishFreeSpace(steps);
       steps.announce();
       return true;
     } catch (error) {
       if (!isFull(error as Error) || isFailedSync(error)) throw error;
-      this.#shrinking.failed();
       this.#steps = undefined;
       return false;
     }
@@ -466,8 +484,10 @@ export class Journal implements Actor {
     const { sequencer } = this.#client.memory;
     if (isFull(error as Error) && !isFailedSync(error)) {
       // Requests stay pending. Their entries are written once space is available.
-      this.#steps?.growth.onFull(this.#steps.writer.bytes);
-      this.#steps?.publishFreeSpace();
+      if (this.#steps !== undefined) {
+        this.#upkeep.onFull(this.#steps.writer);
+        this.#publishFreeSpace(this.#steps);
+      }
       sequencer.setRejectReason(DISK_FULL);
       return this.#pollIn(FULL_PAUSE_MS);
     }

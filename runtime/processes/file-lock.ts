@@ -10,14 +10,14 @@ import { JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { Deadline, RepairBackoff } from '../log/deadline.ts';
 import { diskError } from '../log/disk-error.ts';
+import { RESERVED_MS_MAX } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { BatchCursor } from '../store/batch-cursor.ts';
 import { FROZEN_MS, isFrozen, type ProcessRecord } from '../store/process-files.ts';
-import { RESERVED_MS_MAX } from '../log/log-access.ts';
 import { BRIEF_MS, type PageLock } from './page-lock.ts';
-import type { StoreWriter } from './store-writer.ts';
 import type { StoreAccess } from './store-access.ts';
+import type { StoreWriter } from './store-writer.ts';
 
 /** How often a change that a read is waiting for checks whether any process is frozen. */
 const FROZEN_POLL_MS = 50;

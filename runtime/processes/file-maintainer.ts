@@ -15,7 +15,6 @@ import type { HostedActors } from '../../actors/actor-thread.ts';
 import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { DISK_FAILED, JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { Dormancy } from '../log/arrivals.ts';
 import { dropFromUnits } from '../log/chain.ts';
@@ -25,9 +24,8 @@ import { OVERSHOOT } from '../objects/checkpoints/backpressure.ts';
 import { PendingTrims } from '../recovery/pending-trims.ts';
 import { repair } from '../recovery/repair.ts';
 import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
-import { GrowthLimit } from '../store/growth-limit.ts';
+import { FileUpkeep } from '../store/file-upkeep.ts';
 import { type SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
-import { ShrinkSchedule } from '../store/shrinking.ts';
 import { evict } from '../store/window.ts';
 import type { PageLock } from './page-lock.ts';
 import { SharedFileClient } from './shared-file-client.ts';
@@ -51,8 +49,8 @@ export class FileMaintainer implements Actor {
   readonly #reply = new Message();
   /** The storage units have dropped every position below this mark. */
   #dropped = 0;
-  /** The position after the last batch in the previous round. */
-  #seenMark = Number.POSITIVE_INFINITY;
+  /** The tail at the start of the previous round. */
+  #seenTail = Number.POSITIVE_INFINITY;
   #isCheckpointing = false;
   readonly #dormancy: Dormancy;
   #stopWatching: (() => void) | undefined;
@@ -169,18 +167,18 @@ export class FileMaintainer implements Actor {
     const isTrimPending =
       Math.min(sequencer.trimMark(), storeProgress?.retainedFrom() ?? 0) < trimMark;
     if (!hasJoined || isTrimPending || sequencer.durableMark() < cursor.mark) return undefined;
-    return `${cursor.last.number}`;
+    return this.#lock.mayHaveClaim ? undefined : `${cursor.last.number}`;
   }
 
   *#round(): Procedure<void> {
     const client = this.#client;
     const file = this.#file;
     const { sequencer } = client.memory;
+    this.#updateClaim();
     // Look at the file itself, so that damage is noticed.
     this.#lock.forgetVersion();
     yield* file.sync();
     if (file.isClosed) return;
-    this.#updateClaim();
     this.#applyTrims();
     file.tryWrite();
     file.markDurable();
@@ -206,11 +204,10 @@ export class FileMaintainer implements Actor {
    * page can join even if all running processes are frozen.
    */
   #updateClaim(): void {
-    const { mark } = this.#file.cursor;
-    const isWanted = mark > this.#seenMark && this.#lock.isAlone;
-    this.#seenMark = mark;
-    if (this.#lock.differsFromClaim(isWanted))
-      this.#file.tryWithLock(() => this.#lock.setClaim(isWanted), true);
+    const { sequencer } = this.#client.memory;
+    const isBusy = sequencer.tail() > this.#seenTail && sequencer.rejectReason() === 0;
+    this.#seenTail = sequencer.tail();
+    this.#client.outsideFlight(() => this.#lock.trySetClaim(isBusy && this.#lock.isAlone));
   }
 
   /** Applies the store's trims. Holds and pins of this process defer them, unless the log is too large. */
@@ -274,15 +271,14 @@ const IDLE_MEASURE_MS = 500;
 const SHRINK_STEPS_MAX = 2;
 
 /**
- * Manages the size of the file. It grows the file ahead of the writers, so that they need not do so with
- * the write lock. It also shrinks the file, and publishes how much more the store can hold.
+ * Runs the upkeep of the file without the write lock, except for shrinking. It grows the file ahead of the
+ * writers, so that they need not do so with the lock.
  */
 class StoreSpace {
   readonly #client: LogClient;
   readonly #file: SharedFileClient;
   readonly #access: StoreAccess;
-  readonly #growth: GrowthLimit;
-  readonly #shrinking = new ShrinkSchedule();
+  readonly #upkeep: FileUpkeep;
   /** The segments in use, and a description of the state of the store for which they were listed. */
   #listed: { readonly writer: SegmentWriter; readonly state: string } | undefined;
   /** The last batch and the time at the last measurement of the free space. */
@@ -292,7 +288,7 @@ class StoreSpace {
     this.#client = client;
     this.#file = file;
     this.#access = access;
-    this.#growth = new GrowthLimit(access.store.file, access.store.shape.segmentBytes);
+    this.#upkeep = new FileUpkeep(client);
   }
 
   /** Call it AFTER following the file. Throws system errors, except for a full disk. */
@@ -308,10 +304,9 @@ class StoreSpace {
     const isIdle = cursor.last.number === this.#measured.number && this.#listed === before;
     if (!isIdle || nowMs >= this.#measured.ms + IDLE_MEASURE_MS) {
       this.#measured = { number: cursor.last.number, ms: nowMs };
-      this.#publishFreeSpace(this.#grow(writer, nowMs), nowMs);
-      this.#client.memory.usage.setReclaimedTo(reclaimedTo);
+      this.#upkeep.publish(this.#grow(writer), reclaimedTo);
     }
-    if (this.#shrinking.isDue(writer.segments, nowMs, this.#growth.isAtQuota)) this.#shrink();
+    if (this.#upkeep.isShrinkDue(writer)) this.#shrink();
   }
 
   /** Returns a writer that lists the segments in use, or undefined if they changed during the listing. */
@@ -331,41 +326,23 @@ class StoreSpace {
     return writer.continued(this.#listed.writer);
   }
 
-  /**
-   * Adds a segment if the free space is less than half a segment, the reserve for deletions, or the largest
-   * entry. At a quota, it tries regardless, because the quota may have been raised.
-   */
-  #grow(writer: SegmentWriter, nowMs: number): SegmentWriter {
+  /** Keeps half a segment free, or the reserve for deletions or the largest entry if that is more. */
+  #grow(writer: SegmentWriter): SegmentWriter {
     const { segmentBytes, entryBytesMax } = this.#access.store.shape;
     const wanted = Math.max(segmentBytes / 2, this.#client.space.reserveBytes, entryBytesMax);
-    if (writer.freeBytes(0) >= wanted && !this.#growth.isAtQuota) return writer;
-    const { bytes } = writer;
-    if (!this.#growth.tryGrow(bytes, nowMs, () => this.#access.growTo(bytes + segmentBytes)))
-      return writer;
+    const grow = (): void => this.#access.growTo(writer.bytes + segmentBytes);
+    if (!this.#upkeep.tryGrow(writer, wanted, grow)) return writer;
     this.#listed = undefined;
     return this.#segments() ?? writer;
   }
 
-  #publishFreeSpace(writer: SegmentWriter, nowMs: number): void {
-    const { usage, storeProgress, journalStats } = this.#client.memory;
-    const growthBytes = this.#growth.bytes(writer.bytes, nowMs);
-    journalStats[JournalStat.FILE_BYTES] = writer.bytes;
-    usage.setDiskFree(writer.freeBytes(growthBytes));
-    storeProgress?.setDiskFreeTotal(usage.total());
-  }
-
   #shrink(): void {
-    const file = this.#file;
-    for (let steps = 0; steps < SHRINK_STEPS_MAX && this.#shrinking.isInProgress; steps++) {
-      file.tryWithLock(() => {
-        this.#listed = undefined;
-        try {
-          if (file.writer.shrink()) this.#shrinking.finished(file.writer.listSegments().segments);
-        } catch (error) {
-          this.#shrinking.failed();
-          throw error;
-        }
-      }, true);
-    }
+    const { writer } = this.#file;
+    const step = () => {
+      this.#listed = undefined;
+      return writer.shrink() ? writer.listSegments().segments : undefined;
+    };
+    for (let steps = 0; steps < SHRINK_STEPS_MAX && this.#upkeep.isShrinking; steps++)
+      this.#file.tryWithLock(() => this.#upkeep.shrink(step), true);
   }
 }

@@ -139,7 +139,7 @@ export class PageLock {
     if (!this.tryReserve(BRIEF_MS)) return false;
     const version = page.tryBeginWrite(this.#id);
     if (version < 0) return false;
-    const isClaimed = page.claim() === Claim.HELD;
+    const isClaimed = this.#admittedMs === undefined && page.claim() === Claim.HELD;
     // Without the claim, only the lease would vouch for the version. A write must not depend on a clock.
     this.isUnchanged = isClaimed && version === this.#readVersion && !isWriting(version);
     this.#isAtEnd = false;
@@ -186,19 +186,30 @@ export class PageLock {
     return false;
   }
 
-  /** Returns whether setClaim() would change anything. */
-  differsFromClaim(isWanted: boolean): boolean {
-    return this.#page.claim() !== (isWanted ? Claim.HELD : Claim.NONE);
+  /** Whether the store's header may name this page. */
+  get mayHaveClaim(): boolean {
+    return this.#page.claim() !== Claim.NONE;
   }
 
   /**
-   * Claims the store for this page unless there is another page, or gives the claim up. It needs the lock,
-   * and must be the last use of it. Throws system errors.
+   * Claims the store for this page unless there is another page, or gives the claim up. It waits briefly for
+   * the lock, and does nothing without it. Throws system errors.
    */
-  setClaim(isWanted: boolean): void {
-    if (!this.differsFromClaim(isWanted)) return;
+  trySetClaim(isWanted: boolean): void {
+    if (this.#page.claim() === (isWanted ? Claim.HELD : Claim.NONE)) return;
+    if (!this.tryLock() && !this.retryBriefly(() => this.tryLock())) return this.cancel();
+    try {
+      this.#setClaim(isWanted);
+    } finally {
+      this.unlock();
+    }
+  }
+
+  #setClaim(isWanted: boolean): void {
     const { store, users } = this.#parts;
     const page = this.#page;
+    // Another thread has claimed the store meanwhile.
+    if (isWanted && !this.#hasSystemLock) return;
     // Check WITH the system's lock. A thread that comes later needs that lock to read the mark.
     const claims = isWanted && !users.hasOtherPage(true);
     // FIRST, so that no writer relies on the mark, and another thread resets it if this one dies.
@@ -217,7 +228,10 @@ export class PageLock {
     if (this.#admittedMs === undefined) return true;
     if (now() < this.#admittedMs) return false;
     const token = new HeaderMarks(store.file, store.shape.id).load().get(Mark.CLAIM);
-    if (token !== 0 && token !== this.#page.token && users.isPageUsed(token)) return false;
+    const isOwn = token !== 0 && token === this.#page.token;
+    if (token !== 0 && !isOwn && users.isPageUsed(token)) return false;
+    // Renew the page's claim. It was void if all other users died before this thread counted as one.
+    if (isOwn || this.#page.claim() === Claim.HELD) this.#page.setClaim(Claim.CHANGING);
     this.#admittedMs = undefined;
     return true;
   }

@@ -24,23 +24,19 @@ import {
   type Timer,
 } from '../../shared-memory/real-time.ts';
 import type { ViewTable } from '../../shared-memory/view-table.ts';
+import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { dropFromUnits } from '../log/chain.ts';
 import { Deadline, RepairBackoff, timeoutError, tooManyStreamsError } from '../log/deadline.ts';
 import type { Completion } from '../log/deferred.ts';
 import { diskError } from '../log/disk-error.ts';
 import { type InlineSync, untilTrimsDurable, wakeJournal } from '../log/durable-results.ts';
-import {
-  type AppendRequest,
-  type SharedStoreCalls,
-  type Upstream,
-} from '../log/log-access.ts';
+import type { AppendRequest, SharedStoreCalls, Upstream } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { Queue } from '../log/queue.ts';
 import { TimeSlice } from '../log/time-slices.ts';
 import { BATCH_HEADER_BYTES } from '../store/batch.ts';
-import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { BatchCursor } from '../store/batch-cursor.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { StoreReplaced } from '../store/segment-writer.ts';

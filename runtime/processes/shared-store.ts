@@ -1,5 +1,5 @@
 /**
- * Opens and closes a store that processes share, for the log's owner. 
+ * Opens and closes a store that processes share, for the log's owner.
  *
  *   the first process   locks the directory, and recovers, creates or resizes the store as without `processes`
  *   a later process     finds the end of the store without stopping the others, and changes no size
@@ -25,15 +25,15 @@ import { busyError } from '../store/directory-holder.ts';
 import { DiskStore, type Recovered } from '../store/disk-store.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { checkNotMoved } from '../store/moved-store.ts';
+import { hasUsers, type PageName } from '../store/page-users.ts';
 import { FROZEN_MS, ProcessFile, readProcesses } from '../store/process-files.ts';
 import { NO_JOINING } from '../store/process-roster.ts';
 import { directoryError, type StoreDirectory, waitForDirectory } from '../store/store-directory.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
-import { hasUsers, type PageName } from '../store/page-users.ts';
-import { createPage, type MappedPage, openPage, privatePage } from './page-mapping.ts';
-import { hasByteRanges } from '../store/system-lock.ts';
 import type { StoreLock } from '../store/store-lock.ts';
+import { hasByteRanges } from '../store/system-lock.ts';
 import { blockedError } from './file-lock.ts';
+import { createPage, type MappedPage, openPage, privatePage } from './page-mapping.ts';
 import { ProcessWatch, recordOf } from './process-watch.ts';
 import { type OpenWriteLock, openWriteLock, type SharedStoreLocation } from './store-access.ts';
 import { nextProcessNumber, StoreMember, setProcessNumber } from './store-member.ts';
@@ -72,7 +72,11 @@ export class SharedStore {
       path,
       options,
       false,
-      async () => (directory = await waitForDirectory(path, ['join'], { signal: options.signal, isJoinEnough: true })),
+      async () =>
+        (directory = await waitForDirectory(path, ['join'], {
+          signal: options.signal,
+          isJoinEnough: true,
+        })),
     );
     assert(directory !== undefined, 'the directory is locked');
     const store = new SharedStore(disk, directory);
@@ -227,7 +231,14 @@ export class SharedStore {
     const { file: log, identity, roster, directoryId } = this.#lock;
     for (const taken = new Set(roster.list()); ; ) {
       const process = nextProcessNumber(last.threads, taken);
-      const location = { directory, directoryId, file: identity, process, openedAt: Date.now(), page: this.#page };
+      const location = {
+        directory,
+        directoryId,
+        file: identity,
+        process,
+        openedAt: Date.now(),
+        page: this.#page,
+      };
       let file: ProcessFile | undefined;
       try {
         ProcessFile.reuse(directory, process, taken);
@@ -278,9 +289,17 @@ export class SharedStore {
     const member = new StoreMember({ store: this.#store, memory, writeLock, now: monotonicMs });
     this.#member = member;
     const tryJoin = (): boolean => member.tryJoin(() => numberOf(member.cursor.last));
+    if (tryJoin()) return member;
+    let newest = member.cursor.last.threads;
     const leftMs = this.#calledMs + DEFAULT_TIMES.operationMs - performance.now();
-    if (await retryFor(Math.max(leftMs, FROZEN_MS), tryJoin, this.#signal)) return member;
-    throw blockedError(readProcesses({ directory, file: identity }, roster));
+    for (let ms = Math.max(leftMs, FROZEN_MS); ; ms = DEFAULT_TIMES.operationMs) {
+      if (await retryFor(ms, tryJoin, this.#signal)) return member;
+      // Keep waiting while other processes join, each of which holds the lock for a moment.
+      const { threads } = member.cursor.last;
+      if (threads === newest)
+        throw blockedError(readProcesses({ directory, file: identity }, roster));
+      newest = threads;
+    }
   }
 
   async #leave(member: StoreMember): Promise<void> {

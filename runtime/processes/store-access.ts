@@ -3,9 +3,11 @@ import { fstatSync, watch, writeSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nap } from '../../shared-memory/idle.ts';
+import { performance } from '../../shared-memory/real-time.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import { closedError } from '../log/open-state.ts';
 import { diskFileOn, type FileCheck, fileCheck } from '../store/disk-folder.ts';
+import type { PageName } from '../store/page-users.ts';
 import {
   isLeaseValid,
   listProcesses,
@@ -17,13 +19,17 @@ import type { ProcessRoster } from '../store/process-roster.ts';
 import { succeeds } from '../store/side-files.ts';
 import { directoryError } from '../store/store-directory.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
-import { lockShared, openSystemWriteLock, replacedError, type SystemWriteLock, usePage } from '../store/store-lock.ts';
-import type { PageName } from '../store/page-users.ts';
-import { PageLock } from './page-lock.ts';
-import { type MappedPage, openPage, privatePage } from './page-mapping.ts';
-import { performance } from '../../shared-memory/real-time.ts';
+import {
+  lockShared,
+  openSystemWriteLock,
+  replacedError,
+  type SystemWriteLock,
+  usePage,
+} from '../store/store-lock.ts';
 import { readHeader } from '../store/store-shape.ts';
 import { unlockAndClose } from '../store/system-lock.ts';
+import { PageLock } from './page-lock.ts';
+import { type MappedPage, openPage, privatePage } from './page-mapping.ts';
 
 const ZEROS = new Uint8Array(16 * 1024);
 

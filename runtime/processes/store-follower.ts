@@ -210,7 +210,10 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
     const streams = this.#streams;
     this.#news |= WAKE_ON_LOG;
     for (let i = 0; i < count; i++) {
-      const stream = streamOfHeader(words, base + layout.ENTRY_HEADER_WORDS + i * sequencer.headerWords);
+      const stream = streamOfHeader(
+        words,
+        base + layout.ENTRY_HEADER_WORDS + i * sequencer.headerWords,
+      );
       streams[i] = stream;
       this.#news |= 1 << (stream % WAKE_STREAM_BITS);
       if (stream === DIRECTORY_ID) this.#mayHaveDropped(position + 1);

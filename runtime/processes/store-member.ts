@@ -139,12 +139,12 @@ export class StoreMember {
    */
   tryLeave(hasOtherProcesses: () => boolean): boolean {
     const { storeProgress } = this.#parts.memory;
+    // The remaining processes may be blocked. Their maintainers claim the store again if they write.
+    this.#lock.trySetClaim(false);
     return this.#tryWithLock(() => {
       // An unrecorded process must not erase the grant window of an earlier run.
       const isRecorded = storeProgress?.unrecordedProcess() === 0;
       if (isRecorded && !hasOtherProcesses()) this.#writer.writeClosed();
-      // The remaining processes may be blocked. Their maintainers claim the store again if they write.
-      this.#lock.setClaim(false);
     });
   }
 
@@ -181,11 +181,11 @@ export class StoreMember {
   #tryWithLock(action: () => void): boolean {
     const lock = this.#lock;
     // Without the lock, do not chase the end: busy writers can be faster than this thread's cold code.
-    this.cursor.trySkipTo(lock.lastBatch);
+    this.cursor.trySkip(lock.lastBatch);
     this.cursor.advance(NO_VISITOR);
     if (!lock.tryLock() && !lock.retryBriefly(() => lock.tryLock())) return false;
     try {
-      this.cursor.trySkipTo(lock.lastBatch);
+      this.cursor.trySkip(lock.lastBatch);
       while (!this.cursor.advance(NO_VISITOR));
       action();
       return true;

@@ -25,7 +25,12 @@ import type { FileCheck } from '../store/disk-folder.ts';
 import { isFailedSync, writeFully } from '../store/file-system.ts';
 import { HeaderMarks, Mark, writeMark } from '../store/header-marks.ts';
 import { segmentsFrom, withoutOriginals } from '../store/segment-list.ts';
-import { type BatchFields, RESERVED_SHARE, SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
+import {
+  type BatchFields,
+  RESERVED_SHARE,
+  SegmentWriter,
+  StoreReplaced,
+} from '../store/segment-writer.ts';
 import { segmentOffset, segmentsIn } from '../store/segments.ts';
 import { shrinkStep } from '../store/shrinking.ts';
 import type { StoreFile } from '../store/store-file.ts';
@@ -285,7 +290,8 @@ export class StoreWriter {
       segments,
       window: changes.window ?? this.#window,
       hasNoTrims:
-        changes.hasNoTrims ?? (last.hasNoTrims === true || memory.sharedFile.trimsEnd() <= trimMark),
+        changes.hasNoTrims ??
+        (last.hasNoTrims === true || memory.sharedFile.trimsEnd() <= trimMark),
       unsynced,
       isTrimForced: changes.isTrimForced ?? false,
     };

@@ -202,23 +202,21 @@ export class BatchCursor {
 
   /** Moves to the start of a segment, so that advance() continues with its first batch. */
   enter({ index, batch, displacement }: StartedSegment): void {
-    this.#moveBefore(batch, segmentOffset(index, this.#shape.segmentBytes), displacement);
-  }
-
-  /** Skips ahead, so that advance() continues with the batch at `offset` if that is a later one. */
-  trySkipTo(offset: number): void {
-    const batch = this.#headerAt(offset, 0);
-    if (batch !== undefined && batch.number > this.last.number + 1) this.#moveBefore(batch, offset, 0);
-  }
-
-  #moveBefore(batch: FoundBatch, offset: number, displacement: number): void {
     const before = {
       ...NO_BATCH,
       number: batch.number - 1,
       checksum: batch.before,
       first: batch.first,
     };
-    this.#moveTo(before, offset, displacement);
+    this.#moveTo(before, segmentOffset(index, this.#shape.segmentBytes), displacement);
+  }
+
+  /** Like tryJump(), for an offset that is only a guess. It also verifies the records of the batch. */
+  trySkip(offset: number): void {
+    const batch = this.#headerAt(offset, 0);
+    if (batch === undefined || batch.number <= this.last.number) return;
+    if (this.#read(offset, batch.bytes) < batch.bytes) return;
+    if (this.#reader.verifiedAt(0)?.checksum === batch.checksum) this.#moveTo(batch, offset, 0);
   }
 
   #moveTo(last: FoundBatch, offset: number, displacement: number): void {

@@ -145,7 +145,8 @@ export class BatchReader {
     const bytes = this.#claimedBytesAt(at, bytesMax);
     if (bytes === 0) return undefined;
     const checksum = words[base + HEADER_CHECKSUM];
-    if (headerChecksum(words, base, this.#store, this.fileOffset + at) !== checksum) return undefined;
+    if (headerChecksum(words, base, this.#store, this.fileOffset + at) !== checksum)
+      return undefined;
     return {
       checksum,
       bytes,
@@ -315,7 +316,12 @@ export interface RecordVisitor {
 }
 
 /** The seed includes the offset, so a copy of a batch inside an entry's payload is not a valid batch. */
-export function headerChecksum(words: Int32Array, base: number, store: number, fileOffset: number): number {
+export function headerChecksum(
+  words: Int32Array,
+  base: number,
+  store: number,
+  fileOffset: number,
+): number {
   return wordChecksum(words, base + 1, base + HEADER_WORDS, store ^ (fileOffset / LONG_BYTES));
 }
 

@@ -3,7 +3,7 @@
  * the segment's batches in order. It divides them into pages with a checksum each, so that a later read of
  * one entry loads and verifies a few KiB instead of the whole batch.
  */
-import { crc32 } from 'node:zlib';
+import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { countOf } from '../objects/values/count-of.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -15,6 +15,7 @@ import {
 import type { ReadableFile } from './file-system.ts';
 import { displacementOf, segmentOffset } from './segments.ts';
 import type { StoreShape } from './store-shape.ts';
+import { wordChecksum } from './word-checksum.ts';
 
 /** The target size of a page. A page never splits an entry, so it can be larger. */
 const PAGE_BYTES = 8 * 1024;
@@ -116,6 +117,11 @@ export class SegmentIndex {
   readonly #start: number;
   readonly #limit: number;
   readonly #displacement: number;
+  readonly #trimsVisitor: RecordVisitor = {
+    entry: () => {},
+    absent: () => {},
+    trimmed: (position) => void this.#trimmed.push(position),
+  };
 
   constructor(
     index: number,
@@ -181,7 +187,8 @@ export class SegmentIndex {
     if (batch === undefined || fileOffset + batch.bytes > this.#limit) return false;
     if (this.#last ? !follows(batch, this.#last) : batch.number !== this.number) return false;
     const at = loader.load(fileOffset, batch.bytes);
-    if (at >= 0 && loader.reader.verifiedAt(at) !== undefined) this.#addPages(loader, at, batch);
+    if (at >= 0 && loader.reader.hasValidRecords(at, batch))
+      this.#addBatch(loader.reader, at, batch);
     // A crash may have torn the first batch of a segment. Its positions were then written elsewhere.
     else if (this.#last === undefined) return false;
     else {
@@ -199,45 +206,38 @@ export class SegmentIndex {
     return true;
   }
 
-  /** Splits the valid batch at offset `at` of the loader's buffer into pages. */
-  #addPages({ reader, bytes }: BatchLoader, at: number, batch: FoundBatch): void {
+  /** Indexes the valid batch at offset `at` of the reader's buffer. */
+  #addBatch(reader: BatchReader, at: number, batch: FoundBatch): void {
+    const page = this.#pages.at(-1);
+    const end = this.#nextOffset + batch.bytes;
+    if (page?.checksum === undefined || end - page.start > PAGE_BYTES)
+      return this.#addPages(reader, at, batch);
+    // A small batch extends the last page. A shared store has a batch for each entry.
+    reader.records(at, batch, this.#trimsVisitor);
+    page.checksum = checksumOf(reader, at, at + batch.bytes, page.checksum);
+    page.end = end;
+  }
+
+  /** Like #addBatch(), but starts a new page, and splits the batch into as many pages as it needs. */
+  #addPages(reader: BatchReader, at: number, batch: FoundBatch): void {
     const fileOffset = this.#nextOffset;
     const end = fileOffset + batch.bytes;
-    const splits: [position: number, start: number][] = [];
-    // A small batch extends the last page. Otherwise it starts a new page.
-    let page = this.#pages.at(-1);
-    if (page?.checksum === undefined || end - page.start > PAGE_BYTES) {
-      page = {
-        first: batch.first,
-        start: fileOffset,
-        end: fileOffset,
-        nextHeader: fileOffset,
-        checksum: 0,
-      };
-    }
-    let { start } = page;
-    const visitor: RecordVisitor = {
-      entry: (position, _from, offset, length) => {
-        const entryStart = fileOffset + offset - at;
-        if (entryStart + length - start <= PAGE_BYTES || position === batch.first) return;
-        splits.push([position, (start = entryStart)]);
-      },
-      absent: () => {},
-      trimmed: (position) => void this.#trimmed.push(position),
+    const starts = [{ first: batch.first, start: fileOffset, nextHeader: fileOffset }];
+    const entry: RecordVisitor['entry'] = (first, _from, offset, length) => {
+      const start = fileOffset + offset - at;
+      if (start + length - starts[starts.length - 1].start > PAGE_BYTES && first !== batch.first)
+        starts.push({ first, start, nextHeader: end });
     };
     // Parse FIRST, so that the index is unchanged if a record of an unknown kind throws.
-    reader.records(at, batch, visitor);
-    const pages = [page];
-    for (const [first, start] of splits)
-      pages.push({ first, start, end: start, nextHeader: end, checksum: 0 });
-    for (const [i, one] of pages.entries()) {
-      const to = pages[i + 1]?.start ?? end;
-      one.checksum = crc32(
-        bytes.subarray(at + one.end - fileOffset, at + to - fileOffset),
-        one.checksum,
-      );
-      one.end = to;
-      if (one !== this.#pages.at(-1)) this.#pages.push(one);
+    reader.records(at, batch, { ...this.#trimsVisitor, entry });
+    for (const [i, { first, start, nextHeader }] of starts.entries()) {
+      const to = starts[i + 1]?.start ?? end;
+      const checksum = checksumOf(reader, at + start - fileOffset, at + to - fileOffset, 0);
+      this.#pages.push({ first, start, end: to, nextHeader, checksum });
     }
   }
+}
+
+function checksumOf({ words }: BatchReader, from: number, end: number, seed: number): number {
+  return wordChecksum(words, from / WORD_BYTES, end / WORD_BYTES, seed) >>> 0;
 }

@@ -73,7 +73,7 @@ export class ShrinkSchedule {
 
   /**
    * Call at each step of the journal, or round of the maintainer. Returns whether to call shrinkStep().
-   * @param isAtQuota See GrowthLimit. The file then keeps its size unless it is nearly empty.
+   * @param isAtQuota See FileUpkeep. The file then keeps its size unless it is nearly empty.
    */
   isDue(segments: SegmentCounts, nowMs: number, isAtQuota = false): boolean {
     if (this.isInProgress) return true;

@@ -6,7 +6,12 @@ import { TangoError } from '../../common/tango-error.ts';
 import { performance, setTimeout } from '../../shared-memory/real-time.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import { busyHolderOf, type DirectoryUse, frozenOpenerError } from './directory-holder.ts';
-import { type DirectoryLock, lockDirectory, noSpaceError, tryJoinDirectory } from './directory-lock.ts';
+import {
+  type DirectoryLock,
+  lockDirectory,
+  noSpaceError,
+  tryJoinDirectory,
+} from './directory-lock.ts';
 import { DiskFolder, makeFolder } from './disk-folder.ts';
 import { isFull } from './file-system.ts';
 import { succeeds } from './side-files.ts';

@@ -238,7 +238,11 @@ export async function lockShared(log: FileHandle): Promise<boolean> {
 }
 
 /** Adds the calling thread to the users of `page`. Rejects with ERR_LOCKED if a stopped process prevents it. */
-export async function usePage(log: FileHandle, page: LockPage, directory: string): Promise<PageUsers> {
+export async function usePage(
+  log: FileHandle,
+  page: LockPage,
+  directory: string,
+): Promise<PageUsers> {
   for (let attempts = 1; attempts <= ATTEMPTS_MAX; attempts++) {
     const users = tryUsePage(log.fd, page);
     if (users !== undefined) return users;

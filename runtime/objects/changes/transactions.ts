@@ -57,7 +57,8 @@ export class Transactions {
 
   constructor(context: TransactionContext) {
     const { client, playback, priority } = context;
-    const reservations = client.sharedStore && new Reservations(client, client.sharedStore, playback);
+    const reservations =
+      client.sharedStore && new Reservations(client, client.sharedStore, playback);
     this.#context = context;
     this.#order = reservations ?? priority;
     this.#reservations = reservations;
@@ -341,7 +342,9 @@ export class Transactions {
     this.isReadOnly = readOnly;
     this.#durability = durability;
     try {
-      const result = checkResult(this.#reservations ? this.#reservations.run(body, transaction) : body());
+      const result = checkResult(
+        this.#reservations ? this.#reservations.run(body, transaction) : body(),
+      );
       if (transaction.isSnapshotTrimmed) attempt.trimmed();
       else attempt.returned(result, transaction.toCommitRecord());
     } catch (error) {

@@ -8,7 +8,8 @@ const RECOVERY = 'runtime/store/store-scanner';
 const OTHER = 'runtime/processes/process-watch';
 const REGRESSIONS = 'runtime/processes/testing/simulation/regressions';
 const DAMAGED = /the store is damaged/;
-const GRANT = 'const granted = sequencer.grantNext(streams, streams.length, this.#grantedHeaders);';
+const LOCK = 'runtime/processes/page-lock';
+const GRANT = 'const granted = sequencer.grantNext(streams, count, this.#grantedHeaders);';
 
 /** The simulation, from a seed that catches the mutant with this message. */
 function simulation(message: RegExp, firstSeed: number): CatchingTest {
@@ -18,6 +19,66 @@ function simulation(message: RegExp, firstSeed: number): CatchingTest {
 
 export const PROCESS_MUTANTS: readonly Mutant[] = [
   {
+    what: 'a reader trusts a version that it has read during a write',
+    file: LOCK,
+    edits: [[' || isWriting(version);', ';']],
+    seenBy: [LOCK, 'does not hide that write'],
+  },
+  {
+    what: 'a write leaves the version unchanged until it has ended',
+    file: 'shared-memory/lock-page',
+    edits: [['Atomics.or(words, VERSION, WRITING)', 'Atomics.load(words, VERSION)']],
+    seenBy: [LOCK, 'does not hide that write'],
+  },
+  {
+    what: 'the lock is taken from a live writer',
+    file: LOCK,
+    edits: [[' && !this.#parts.users.isAlive(holderOf(word))', '']],
+    seenBy: [LOCK, 'not from a stalled one'],
+  },
+  {
+    what: 'a thread writes after it has lost its reservation',
+    file: LOCK,
+    edits: [['if (version < 0)', 'if (false)']],
+    seenBy: [LOCK, 'has lost its reservation'],
+  },
+  {
+    what: 'a writer ignores the claim of another page',
+    file: LOCK,
+    edits: [['users.isPageUsed(token)', 'false']],
+    seenBy: [LOCK, 'once the claim has ended'],
+  },
+  {
+    what: 'a new thread relies on the claim of dead threads',
+    file: LOCK,
+    edits: [['isOwn || this.#page.claim() === Claim.HELD', 'false']],
+    seenBy: [LOCK, 'is void for a later user'],
+  },
+  {
+    what: 'a page claims the store beside another page',
+    file: LOCK,
+    edits: [['isWanted && !users.hasOtherPage(true)', 'isWanted']],
+    seenBy: [LOCK, 'not claimed beside'],
+  },
+  {
+    what: 'a writer without the claim trusts the version',
+    file: LOCK,
+    edits: [['this.isUnchanged = isClaimed && ', 'this.isUnchanged = ']],
+    seenBy: [LOCK, 'do not overwrite each other'],
+  },
+  {
+    what: 'a thread with another page writes before the leases have ended',
+    file: LOCK,
+    edits: [['? LEASE_MS : 0', '? 0 : 0']],
+    seenBy: [LOCK, 'sees the first write'],
+  },
+  {
+    what: 'a new lease trusts the version of the last one',
+    file: LOCK,
+    edits: [['this.forgetVersion();', '']],
+    seenBy: [LOCK, 'has left again'],
+  },
+  {
     what: 'a shared store begins a segment without a sync',
     file: WRITER,
     edits: [['this.sync();\n        this.#inSegment = undefined;', 'this.#inSegment = undefined;']],
@@ -26,13 +87,13 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
   {
     what: 'the end mark stays when a new segment begins',
     file: WRITER,
-    edits: [['beginsSegment && cursor.bytesLeft > 0', 'false']],
+    edits: [['if (cursor.bytesLeft > 0)', 'if (false)']],
     seenBy: simulation(/a read sees every append|no position is granted twice/, 2),
   },
   {
     what: 'a header claims that all earlier batches are synced',
     file: WRITER,
-    edits: [['hasNoTrims, unsynced, isTrimForced };', 'hasNoTrims, unsynced: 0, isTrimForced };']],
+    edits: [['unsynced,\n            isTrimForced:', 'unsynced: 0, isTrimForced:']],
     seenBy: [REGRESSIONS, DAMAGED],
   },
   {
@@ -82,8 +143,8 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     file: FOLLOWER,
     edits: [
       [
-        'if (!lanes.place(position, entry, streamHeaders))\n            this.#evictBelow(position + 1);',
-        'const isPlaced = lanes.place(position, entry, streamHeaders);',
+        'if (!lanes.placeEncoded(position, words, base, bytes))\n            this.#evictBelow(position + 1);',
+        'const isPlaced = lanes.placeEncoded(position, words, base, bytes);',
       ],
       [GRANT, `${GRANT} if (!isPlaced) this.#evictBelow(position + 1);`],
     ],

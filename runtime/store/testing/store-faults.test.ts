@@ -12,7 +12,7 @@ import { segmentOffset } from '../segments.ts';
 import { openStore, STORE_NAME, type StoreFile } from '../store-file.ts';
 import { StoreRewriter } from '../store-rewriter.ts';
 import { StoreScanner } from '../store-scanner.ts';
-import { SHAPE_BYTES } from '../store-shape.ts';
+import { FORMAT, SHAPE_BYTES } from '../store-shape.ts';
 import type { DiskFault } from './disk-calls.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import { createStore, entryWith, payloadFor, smallShape } from './store-entries.ts';
@@ -173,6 +173,8 @@ function count(outcomes: readonly Outcome[]): Record<Outcome, number> {
   return counts;
 }
 
+const FORMAT_AT = 12;
+
 faults('a flipped bit is harmless, discards the last batch, or is reported', () => {
   const { disk, model } = usedStore();
   const { length } = disk.contents(STORE_NAME);
@@ -183,7 +185,10 @@ faults('a flipped bit is harmless, discards the last batch, or is reported', () 
       damaged.flip(STORE_NAME, at, bit);
       const outcome = outcomeOf(damaged, model);
       // A damaged mark is ignored.
-      const expected = at >= Mark.DURABLE && at < SECTOR_BYTES ? 'right' : 'corrupt';
+      const isInMark = at >= Mark.CLAIM && at < SECTOR_BYTES;
+      // An earlier format with the current checksum is an interrupted upgrade.
+      const isEarlierFormat = at === FORMAT_AT && (FORMAT ^ (1 << bit)) < FORMAT;
+      const expected = isInMark || isEarlierFormat ? 'right' : 'corrupt';
       if (at < SHAPE_BYTES) assert.is(outcome, expected, `in the first block: offset=${at}`);
       outcomes.push(outcome);
     }

@@ -7,7 +7,6 @@ import { allocateLog, LogMemory } from '../../../actors/log-memory.ts';
 import { firstProjection } from '../../../actors/projection.ts';
 import { checkOpenOptions, type OpenOptions } from '../../../runtime/options/open-options.ts';
 import { SharedStore } from '../../../runtime/processes/shared-store.ts';
-import { readHolder } from '../../../runtime/store/directory-holder.ts';
 import { PROCESSES_NAME } from '../../../runtime/store/process-files.ts';
 import { PROCESS_MAX } from '../../../runtime/store/process-roster.ts';
 import { firstIncarnation } from '../../../shared-memory/process-table.ts';
@@ -46,8 +45,9 @@ test('aborts an open that waits for the write lock', async () => {
   await shared.withWriteLock(async () => {
     const controller = new AbortController();
     const failure = failureOf(shared.open({ signal: controller.signal }));
-    const lockFile = join(shared.directory, 'lock');
-    await until('the open has locked the directory', () => readHolder(lockFile).use === 'join');
+    // An open that waits for the write lock keeps no other open waiting.
+    const next = failureOf(shared.open({ entryBytesMax: 1 }));
+    assert.match(await next, /^ERR_INVALID_ARGUMENT: /);
     controller.abort();
     assert.match(await failure, /^ERR_ABORTED: /);
   });
@@ -208,8 +208,9 @@ async function openAndClose(): Promise<number | undefined> {
   memory.layoutStore.propose(firstProjection(1, 1, sequencerActor(0)));
   await store.load(memory, options);
   await store.start(memory);
+  const number = store.location?.process;
   assert.is(await store.close(memory), undefined);
-  return store.location?.process;
+  return number;
 }
 
 longTest(`a process keeps its lock and its number during ${OPENS} other opens`, async () => {

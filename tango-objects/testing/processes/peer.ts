@@ -22,6 +22,10 @@ const EXITED: PeerReply = { error: { code: 'EXITED', message: 'the peer has exit
 
 type PeerCall<Args extends unknown[], Result> = (scope: PeerScope, ...args: Args) => Result;
 
+function inShell(commands: string): string[] {
+  return ['bash', '-c', `${commands}; exec "$0" "$@"`];
+}
+
 export class Peer {
   /** Resolves when the process or thread has exited. */
   readonly exited: Promise<void>;
@@ -47,17 +51,16 @@ export class Peer {
 
   /** @param fileKibibytes The size to which the process can grow a file. It simulates a full disk. */
   static inProcess(fileKibibytes?: number): Peer {
-    return Peer.#spawn(fileKibibytes ? `trap '' XFSZ; ulimit -f ${fileKibibytes}` : undefined);
+    return Peer.under(fileKibibytes ? inShell(`trap '' XFSZ; ulimit -f ${fileKibibytes}`) : []);
   }
 
   static withDescriptorsMax(count: number): Peer {
-    return Peer.#spawn(`ulimit -n ${count}`);
+    return Peer.under(inShell(`ulimit -n ${count}`));
   }
 
-  /** @param limits Shell commands that run before Node. */
-  static #spawn(limits: string | undefined): Peer {
-    const node = [process.execPath, fileURLToPath(ENTRY)];
-    const [command, ...args] = limits ? ['bash', '-c', `${limits}; exec "$0" "$@"`, ...node] : node;
+  /** @param prefix A command that runs the rest of its arguments. */
+  static under(prefix: readonly string[]): Peer {
+    const [command, ...args] = [...prefix, process.execPath, fileURLToPath(ENTRY)];
     return new Peer(
       spawn(command, args, {
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],

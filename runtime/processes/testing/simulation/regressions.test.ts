@@ -8,9 +8,7 @@ import { StreamReader } from '../../../log/stream-reader.ts';
 import { HeaderMarks, Mark } from '../../../store/header-marks.ts';
 import { openStore, STORE_NAME } from '../../../store/store-file.ts';
 import { StoreScanner } from '../../../store/store-scanner.ts';
-import { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
-import { createStore, smallShape } from '../../../store/testing/store-entries.ts';
-import { SimulatedMachine } from './simulated-machine.ts';
+import { appendIn, newSetup, opened } from './scripted-processes.ts';
 import { type ProcessSetup, SimulatedProcess } from './simulated-process.ts';
 import { TRIMMED } from './store-history.ts';
 import { contentAt } from './store-operations.ts';
@@ -18,21 +16,6 @@ import { contentAt } from './store-operations.ts';
 const regressions = suite('regressions of a shared store');
 
 const STREAM = 11;
-
-function newSetup(segmentBytes: number): ProcessSetup {
-  const [disk, shape] = [new SimulatedDisk(), smallShape(segmentBytes)];
-  createStore(disk, shape);
-  const machine = new SimulatedMachine(disk, new Random(1), { trace() {}, mark() {} });
-  const sizes = { storageUnits: 1, replicas: 1, actorThreads: 3, attachMax: 2, isKept: true };
-  return { machine, shape, sizes, processes: new Set() };
-}
-
-/** Opens the store in a new process, whose maintainer never runs. */
-function opened(setup: ProcessSetup): SimulatedProcess {
-  const process = new SimulatedProcess(setup, 'process');
-  process.open(1);
-  return process;
-}
 
 for (const way of ['joins', 'recovers']) {
   regressions(`a process that ${way} after a failed sync makes the earlier batches durable`, () => {
@@ -183,10 +166,6 @@ function openedOnFullDisk(setup: ProcessSetup, count: number): SimulatedProcess[
   assert.ok(appendIn(processes[0]) < 0, 'a change fails on the full disk');
   setup.machine.rejectsOverwrites = false;
   return processes;
-}
-
-function appendIn({ threads }: SimulatedProcess): number {
-  return threads[1].file.tryAppend(new Uint8Array(8), [], EntryKind.APPLICATION);
 }
 
 for (const writer of ['the first', 'a later', 'a new']) {

@@ -6,13 +6,24 @@ import type { PageUsers } from '../../../store/page-users.ts';
 import type { StoreFile } from '../../../store/store-file.ts';
 import { PageLock } from '../../page-lock.ts';
 import type { WriteAccess } from '../../store-access.ts';
-import type { MachineThread, SimulatedMachine } from './simulated-machine.ts';
 
 /** The methods of a page that are points, both before and after the call. */
 const PAGE_POINTS = ['tryReserve', 'tryBeginWrite', 'endWrite', 'setClaim'];
 
+/** What the locks need from a MachineThread, and from the SimulatedMachine. */
+interface Thread {
+  readonly isDead: boolean;
+  readonly isOnStack: boolean;
+}
+
+interface Machine {
+  nowMs: number;
+  readonly recorder: { mark(name: string): void };
+  point(thread: Thread, name: string): void;
+}
+
 interface User {
-  readonly thread: MachineThread;
+  readonly thread: Thread;
   readonly token: number;
   readonly id: number;
 }
@@ -20,19 +31,19 @@ interface User {
 export class SimulatedLocks {
   /** Called when a joining process learns that it has to recover the store. */
   onNoWriters: () => void = () => {};
-  readonly #machine: SimulatedMachine;
+  readonly #machine: Machine;
   readonly #pages = new Map<number, ArrayBuffer>();
   readonly #users: User[] = [];
-  readonly #recorded: MachineThread[] = [];
-  #systemHolder: MachineThread | undefined;
-  #writer: MachineThread | undefined;
+  readonly #recorded: Thread[] = [];
+  #systemHolder: Thread | undefined;
+  #writer: Thread | undefined;
 
-  constructor(machine: SimulatedMachine) {
+  constructor(machine: Machine) {
     this.#machine = machine;
   }
 
   /** Adds a thread to the users of the page with this token, or of a private page if the token is 0. */
-  accessOf(thread: MachineThread, store: StoreFile, token: number): WriteAccess {
+  accessOf(thread: Thread, store: StoreFile, token: number): WriteAccess {
     const machine = this.#machine;
     const page = this.#pageFor(thread, token);
     const parts = {
@@ -54,7 +65,7 @@ export class SimulatedLocks {
     };
   }
 
-  #pageFor(thread: MachineThread, token: number): LockPage {
+  #pageFor(thread: Thread, token: number): LockPage {
     const machine = this.#machine;
     const buffer = this.#pages.get(token) ?? new ArrayBuffer(LOCK_PAGE_BYTES);
     const page = new LockPage(buffer);
@@ -75,7 +86,9 @@ export class SimulatedLocks {
     this.#users.push(own);
     const hasUser = (matches: (user: User) => boolean): boolean => {
       const isFound = this.#users.some((one) => one !== own && !one.thread.isDead && matches(one));
-      this.#machine.point(own.thread, 'the return of a test of the users');
+      // A thread that is being created is not running yet.
+      if (own.thread.isOnStack)
+        this.#machine.point(own.thread, 'the return of a test of the users');
       return isFound;
     };
     return {
@@ -97,7 +110,7 @@ export class SimulatedLocks {
   }
 
   /** The system releases the lock of a dead thread. */
-  #systemLockOf(thread: MachineThread) {
+  #systemLockOf(thread: Thread) {
     return {
       tryLock: (): boolean => {
         this.#machine.point(thread, 'lock');
@@ -111,7 +124,7 @@ export class SimulatedLocks {
     };
   }
 
-  #checked(thread: MachineThread, lock: PageLock, page: LockPage): PageLock {
+  #checked(thread: Thread, lock: PageLock, page: LockPage): PageLock {
     const endWriting = (): void => {
       if (this.#writer === thread) this.#writer = undefined;
     };

@@ -268,8 +268,13 @@ export class SimulatedProcess {
     const { machine } = this.#setup;
     const isMaintainer = index === journalThread(this.memory.sizes);
     const thread = machine.newThread(`${this.name}.${isMaintainer ? 'maintainer' : index}`);
+    // Only a maintainer with the page of its process can end that page's claim.
+    const token = isMaintainer ? this.#token : machine.tokenFor(this.#token);
     // A stand-in borrows the owner's files, through which it cannot grow the store.
-    const access = { ...this.#accessOf(thread), ...(role === 'stand-in' && { growTo: () => {} }) };
+    const access = {
+      ...this.#accessOf(thread, token),
+      ...(role === 'stand-in' && { growTo: () => {} }),
+    };
     const memory = new LogMemory(this.#buffers);
     memory.file = new FileReader(memory, access.store.file);
     if (role !== 'successor') this.#claim(index);
@@ -315,13 +320,13 @@ export class SimulatedProcess {
     });
   }
 
-  #accessOf(thread: MachineThread): StoreAccess {
+  #accessOf(thread: MachineThread, token: number): StoreAccess {
     const { machine, shape } = this.#setup;
     const file = machine.fileOf(thread);
     return {
       store: { file, shape },
       isCurrentFile: () => true,
-      ...machine.locks.accessOf(thread, { file, shape }, machine.tokenFor(this.#token)),
+      ...machine.locks.accessOf(thread, { file, shape }, token),
       growTo: file.growTo,
       watch: () => undefined,
       processes: () => [],

@@ -38,6 +38,8 @@ export class StoreHistory {
   #recoveredEnd = 0;
   /** Whether a full disk has kept the first process from writing its junk, which no other process has. */
   #isJunkUnwritten = false;
+  /** The value of `end` before that junk. */
+  #writtenEnd = 0;
 
   returned(): Returned {
     const { end, trims } = this;
@@ -112,12 +114,16 @@ export class StoreHistory {
     for (const [position, text] of this.#contents) {
       if (position < this.durable) continue;
       this.#contents.delete(position);
-      this.#uncertain.set(position, text);
+      if (!this.#isJunkUnwritten || position < this.#writtenEnd)
+        this.#uncertain.set(position, text);
     }
+    // Junk that a full disk has kept out of the file was never granted, and can be granted now.
+    if (this.#isJunkUnwritten) this.end = this.#writtenEnd;
   }
 
   /** Call it when a process has opened the store that no other process had open. */
   recovered(tail: Position, isJunkUnwritten = false): void {
+    if (!this.#isJunkUnwritten) this.#writtenEnd = this.end;
     this.#isJunkUnwritten = isJunkUnwritten;
     const details = `tail=${tail}, end=${this.end}, durable=${this.durable}`;
     assert(tail >= this.durable, `nothing that was synced is lost: ${details}`);

@@ -1,0 +1,180 @@
+/** Scripted runs of simulated processes, for each rule of the lock page (protocol.md#lock-page). */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { DECLINED } from '../../shared-memory/lane.ts';
+import { BRIEF_MS, LEASE_MS } from './page-lock.ts';
+import { appendIn, newSetup, opened } from './testing/simulation/scripted-processes.ts';
+import type { ProcessSetup, SimulatedProcess } from './testing/simulation/simulated-process.ts';
+
+const test = suite('the lock page');
+
+const fileOf = ({ threads }: SimulatedProcess) => threads[1].file;
+
+function openedWithPage(setup: ProcessSetup, token: number): SimulatedProcess {
+  setup.machine.tokenFor = () => token;
+  return opened(setup);
+}
+
+function setClaim(process: SimulatedProcess, isWanted: boolean): void {
+  fileOf(process).pageLock.trySetClaim(isWanted);
+}
+
+function isClaimed(process: SimulatedProcess): boolean {
+  return fileOf(process).pageLock.mayHaveClaim;
+}
+
+function tailIn(process: SimulatedProcess): number {
+  assert.ok(fileOf(process).trySync());
+  return process.memory.sequencer.tail();
+}
+
+/** Calls `action` when a thread next reaches each of the points, in order. */
+function atPoints(
+  { machine }: ProcessSetup,
+  ...steps: [point: string, action: () => void][]
+): void {
+  let isInAction = false;
+  machine.onPoint = (_thread, point) => {
+    if (isInAction || point !== steps[0]?.[0]) return;
+    isInAction = true;
+    steps.shift()?.[1]();
+    isInAction = false;
+  };
+}
+
+/** Returns two processes whose common page has claimed the store. */
+function claimingPair(): [ProcessSetup, SimulatedProcess, SimulatedProcess] {
+  const setup = newSetup(4096);
+  const [first, second] = [opened(setup), opened(setup)];
+  // The first lock of a thread would renew the claim.
+  assert.ok(fileOf(second).tryWithLock(() => {}));
+  setClaim(first, true);
+  assert.ok(isClaimed(second));
+  return [setup, first, second];
+}
+
+test('a claimed store is written and read without a lock or a read of the system', () => {
+  const [setup, writer, reader] = claimingPair();
+  appendIn(writer);
+  tailIn(reader);
+  const points: string[] = [];
+  setup.machine.onPoint = (_thread, point) => void points.push(point);
+  tailIn(reader);
+  appendIn(writer);
+  tailIn(writer);
+  const calls = points.filter((point) => ['read', 'write', 'lock'].includes(point));
+  assert.equal(calls, ['write']);
+  assert.is(tailIn(reader), 2);
+});
+
+test('a read during a write does not hide that write from the next read', () => {
+  const [setup, writer, reader] = claimingPair();
+  const tails: number[] = [];
+  const read = (): void => void tails.push(tailIn(reader));
+  atPoints(setup, ['write', read], ['endWrite', read]);
+  appendIn(writer);
+  assert.equal(tails, [0, 1]);
+});
+
+test('the lock is taken from a dead writer, but not from a stalled one', () => {
+  const [setup, writer, other] = claimingPair();
+  const positions: number[] = [];
+  const stall = (): void => {
+    positions.push(appendIn(other));
+    setup.machine.nowMs += 1000;
+    positions.push(appendIn(other));
+  };
+  const die = (): void => {
+    writer.threads[1].thread.isDead = true;
+  };
+  atPoints(setup, ['write', stall], ['endWrite', die]);
+  writer.threads[1].thread.act(() => appendIn(writer));
+  assert.equal([...positions, appendIn(other)], [DECLINED, DECLINED, 1]);
+});
+
+test('a thread that has lost its reservation does not write', () => {
+  const [setup, slow, other] = claimingPair();
+  const { pageLock } = fileOf(other);
+  const takeOver = (): void => {
+    assert.not(pageLock.tryLock());
+    setup.machine.nowMs += BRIEF_MS + 1;
+    assert.ok(pageLock.tryLock());
+  };
+  atPoints(setup, ['tryBeginWrite', takeOver]);
+  assert.not(fileOf(slow).pageLock.tryLock());
+});
+
+test('a thread that has waited for its turn comes before the last holder', () => {
+  const [setup, busy, waiting] = claimingPair();
+  const [own, other] = [fileOf(busy).pageLock, fileOf(waiting).pageLock];
+  for (let ms = 0; ms < 5; ms++, setup.machine.nowMs++) {
+    assert.ok(own.tryReserve(BRIEF_MS));
+    assert.not(other.tryReserve(BRIEF_MS));
+  }
+  own.cancel();
+  assert.equal([own.tryReserve(BRIEF_MS), other.tryReserve(BRIEF_MS)], [false, true]);
+});
+
+test('a process with another page joins only once the claim has ended', () => {
+  const [setup, first] = claimingPair();
+  assert.not(openedWithPage(setup, 2).isOpen);
+  setClaim(first, false);
+  assert.ok(openedWithPage(setup, 2).isOpen);
+});
+
+test('the claim of dead processes does not count', () => {
+  const [setup, first, second] = claimingPair();
+  for (const process of [first, second]) process.kill();
+  assert.ok(openedWithPage(setup, 2).isOpen);
+});
+
+test('a claim that has outlived its users is void for a later user of the page', () => {
+  const [setup, first, second] = claimingPair();
+  for (const process of [first, second]) process.kill();
+  const other = openedWithPage(setup, 2);
+  const { pageLock } = fileOf(other);
+  appendIn(other);
+  const late = openedWithPage(setup, 1);
+  setup.machine.nowMs += LEASE_MS;
+  appendIn(late);
+  assert.ok(pageLock.tryLock());
+  assert.is(appendIn(late), DECLINED);
+});
+
+for (const token of [0, 2]) {
+  test(`the store is not claimed beside the page ${token}`, () => {
+    const setup = newSetup(4096);
+    const [first] = [opened(setup), openedWithPage(setup, token)];
+    setClaim(first, true);
+    assert.not(isClaimed(first));
+  });
+}
+
+test('writers with different pages do not overwrite each other', () => {
+  const setup = newSetup(4096);
+  const [first, second] = [opened(setup), openedWithPage(setup, 2)];
+  setup.machine.nowMs += LEASE_MS;
+  assert.equal([first, second, first, second].map(appendIn), [0, 1, 2, 3]);
+});
+
+test('a reader sees the first write of a process with another page', () => {
+  const setup = newSetup(4096);
+  const reader = opened(setup);
+  tailIn(reader);
+  const writer = openedWithPage(setup, 2);
+  while (appendIn(writer) === DECLINED) setup.machine.nowMs++;
+  assert.is(tailIn(reader), 1);
+});
+
+test('a reader sees the write of a process with another page that has left again', () => {
+  const setup = newSetup(4096);
+  const reader = opened(setup);
+  tailIn(reader);
+  const writer = openedWithPage(setup, 2);
+  setup.machine.nowMs += LEASE_MS;
+  appendIn(writer);
+  writer.kill();
+  assert.is(tailIn(reader), 1);
+});
+
+test.run();

@@ -1,0 +1,108 @@
+/**
+ * Manages the size of a store's file, for the journal or for the maintainer of a shared store. It grows the
+ * file ahead of need, publishes how much more the store can hold, and decides when the file shrinks.
+ *
+ * The file system reports its free space, but not a quota. A quota shows only when the file cannot grow
+ * although there is free space. From then on the disk counts as full, until the file's size changes.
+ */
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
+import type { LogAccess } from '../log/log-access.ts';
+import { isFailedSync, isFull } from './file-system.ts';
+import type { SegmentWriter } from './segment-writer.ts';
+import type { Segments } from './segments.ts';
+import { ShrinkSchedule } from './shrinking.ts';
+
+/** How long the free space is cached, and how long the file is not grown after a failed attempt. */
+const CACHE_MS = 100;
+
+export class FileUpkeep {
+  readonly #client: LogAccess;
+  readonly #shrinking = new ShrinkSchedule();
+  /** How many bytes the file could grow, with the time and the file size at which that was measured. */
+  #measured = { bytes: 0, atMs: 0, size: -1 };
+  /** The size at which the file has met a quota. */
+  #quotaSize: number | undefined;
+  #retryMs = 0;
+
+  constructor(client: LogAccess) {
+    this.#client = client;
+  }
+
+  /** Whether the file is at a quota. Only a successful tryGrow() can show that the quota was raised. */
+  get isAtQuota(): boolean {
+    return this.#quotaSize !== undefined;
+  }
+
+  get isShrinking(): boolean {
+    return this.#shrinking.isInProgress;
+  }
+
+  /**
+   * Adds a segment if fewer than `wantedBytes` are free, or if the file is at a quota. Returns false if it has
+   * added none, for example because there was no space a moment ago. Throws other errors.
+   * @param grow Adds the segment, if `writer` must not do so itself.
+   */
+  tryGrow(
+    writer: SegmentWriter,
+    wantedBytes: number,
+    grow = () => writer.segments.grow(),
+  ): boolean {
+    const nowMs = this.#client.context.now();
+    const isEnough = writer.freeBytes(0) >= wantedBytes && !this.isAtQuota;
+    if (isEnough || nowMs < this.#retryMs) return false;
+    try {
+      this.#client.outsideFlight(grow);
+      return true;
+    } catch (error) {
+      if (!isFull(error as Error) || isFailedSync(error)) throw error;
+      this.#retryMs = nowMs + CACHE_MS;
+      this.onFull(writer);
+      return false;
+    }
+  }
+
+  /** Call after a write has failed for lack of space. */
+  onFull(writer: SegmentWriter): void {
+    this.#measured.size = -1;
+    this.#quotaSize = this.#reported(writer) >= writer.segmentBytes ? writer.bytes : undefined;
+  }
+
+  /** Publishes the file's size, and how much more it can hold with the space below `reclaimedTo` free. */
+  publish(writer: SegmentWriter, reclaimedTo: number): void {
+    const { usage, storeProgress, journalStats } = this.#client.memory;
+    journalStats[JournalStat.FILE_BYTES] = writer.bytes;
+    usage.setDiskFree(writer.freeBytes(this.#growthBytes(writer)));
+    storeProgress?.setDiskFreeTotal(usage.total());
+    usage.setReclaimedTo(reclaimedTo);
+  }
+
+  /** Call it regularly. Returns whether to call shrink(). */
+  isShrinkDue({ segments }: SegmentWriter): boolean {
+    return this.#shrinking.isDue(segments, this.#client.context.now(), this.isAtQuota);
+  }
+
+  /** Runs `step`, a step of shrinking that returns the file's segments if it was the last. Rethrows errors. */
+  shrink(step: () => Segments | undefined): void {
+    try {
+      const segments = step();
+      if (segments !== undefined) this.#shrinking.finished(segments);
+    } catch (error) {
+      this.#shrinking.failed();
+      throw error;
+    }
+  }
+
+  /** Returns how many bytes the file can grow, or Infinity if that is unknown. */
+  #growthBytes(writer: SegmentWriter): number {
+    const [size, nowMs] = [writer.bytes, this.#client.context.now()];
+    if (size === this.#quotaSize) return 0;
+    this.#quotaSize = undefined;
+    if (size !== this.#measured.size || nowMs >= this.#measured.atMs + CACHE_MS)
+      this.#measured = { bytes: this.#reported(writer), atMs: nowMs, size };
+    return this.#measured.bytes;
+  }
+
+  #reported({ file, bytes }: SegmentWriter): number {
+    return this.#client.outsideFlight(() => file.growthMax?.(bytes) ?? Number.POSITIVE_INFINITY);
+  }
+}
