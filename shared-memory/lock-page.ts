@@ -3,17 +3,17 @@
  * it outlives them. Each thread that uses the page has an id.
  *
  *    0 +---------------------------------------------------------------+
- *      | the page's token and nonce, the last id, and the claim        |
+ *      | the page's number and nonce, the last id, and the exemption   |
  *   64 +---------------------------------------------------------------+
  *      | the lock word: 0, or twice the holder's id, plus 1 if the     |
  *      | holder is writing                                             |
  *      | the length of the reservation, in microseconds                |
  *      | the id of the thread that is next in line, or 0               |
  *      | the file offset of a recent batch, divided by 8               |
- *      | the version, which is odd while a thread is writing           |
+ *      | the change counter, which is odd while a thread is writing    |
  *      +---------------------------------------------------------------+
  *
- * Only the thread that is writing changes the claim and the version.
+ * Only the thread that is writing changes the exemption and the counter.
  */
 import { LONG_BYTES } from './words.ts';
 
@@ -22,21 +22,21 @@ export const LOCK_PAGE_BYTES = 4096;
 export const PAGE_ID_END = 2 ** 22;
 export const FREE = 0;
 
-const [TOKEN, NONCE, LAST_ID, CLAIM] = [0, 1, 2, 3];
-const [LOCK, RESERVED_US, NEXT, LAST_BATCH, VERSION] = [16, 17, 18, 19, 20];
+const [NUMBER, NONCE, LAST_ID, EXEMPTION] = [0, 1, 2, 3];
+const [LOCK, RESERVED_US, NEXT, LAST_BATCH, COUNTER] = [16, 17, 18, 19, 20];
 const WRITING = 1;
-/** The version wraps around early, so that it stays a small integer in V8. */
-const VERSION_MASK = 2 ** 30 - 1;
+/** The counter wraps around early, so that it stays a small integer in V8. */
+const COUNTER_MASK = 2 ** 30 - 1;
 
 /** With CHANGING, the store's header may name this page, but writers must not rely on that. */
-export const Claim = { NONE: 0, CHANGING: 1, HELD: 2 } as const;
-export type Claim = (typeof Claim)[keyof typeof Claim];
+export const Exemption = { NONE: 0, CHANGING: 1, HELD: 2 } as const;
+export type Exemption = (typeof Exemption)[keyof typeof Exemption];
 
 export function holderOf(lockWord: number): number {
   return lockWord >> 1;
 }
 
-/** Applies to a lock word and to a version. */
+/** Applies to a lock word and to a counter. */
 export function isWriting(word: number): boolean {
   return (word & WRITING) !== 0;
 }
@@ -44,19 +44,19 @@ export function isWriting(word: number): boolean {
 export class LockPage {
   #words: Int32Array;
 
-  /** Without a buffer, the page is private to the calling thread, and its token is 0. */
+  /** Without a buffer, the page is private to the calling thread, and its number is 0. */
   constructor(buffer: ArrayBufferLike = new ArrayBuffer(LOCK_PAGE_BYTES)) {
     this.#words = new Int32Array(buffer);
   }
 
   /** Call it BEFORE another thread can find the page. */
-  identify(token: number, nonce: number): void {
+  identify(pageNumber: number, nonce: number): void {
     Atomics.store(this.#words, NONCE, nonce);
-    Atomics.store(this.#words, TOKEN, token);
+    Atomics.store(this.#words, NUMBER, pageNumber);
   }
 
-  get token(): number {
-    return Atomics.load(this.#words, TOKEN);
+  get pageNumber(): number {
+    return Atomics.load(this.#words, NUMBER);
   }
 
   get nonce(): number {
@@ -65,19 +65,19 @@ export class LockPage {
 
   /** Continues with a private page. Call it BEFORE the memory is unmapped. */
   detach(): void {
-    this.#words = new Int32Array(VERSION + 1);
+    this.#words = new Int32Array(COUNTER + 1);
   }
 
   nextId(): number {
     return 1 + ((Atomics.add(this.#words, LAST_ID, 1) >>> 0) % (PAGE_ID_END - 1));
   }
 
-  claim(): Claim {
-    return Atomics.load(this.#words, CLAIM) as Claim;
+  exemption(): Exemption {
+    return Atomics.load(this.#words, EXEMPTION) as Exemption;
   }
 
-  setClaim(claim: Claim): void {
-    Atomics.store(this.#words, CLAIM, claim);
+  setExemption(exemption: Exemption): void {
+    Atomics.store(this.#words, EXEMPTION, exemption);
   }
 
   lockWord(): number {
@@ -102,26 +102,26 @@ export class LockPage {
     if (this.#words[LOCK] === 2 * id) Atomics.compareExchange(this.#words, LOCK, 2 * id, FREE);
   }
 
-  /** Returns the version before this write, or -1 if `id` has lost its reservation. */
+  /** Returns the counter before this write, or -1 if `id` has lost its reservation. */
   tryBeginWrite(id: number): number {
     const words = this.#words;
     if (Atomics.compareExchange(words, LOCK, 2 * id, 2 * id + WRITING) !== 2 * id) return -1;
-    // The version is odd already if the last writer has died.
-    return Atomics.or(words, VERSION, WRITING);
+    // The counter is odd already if the last writer has died.
+    return Atomics.or(words, COUNTER, WRITING);
   }
 
-  /** Releases the lock, and returns the version after this write. */
+  /** Releases the lock, and returns the counter after this write. */
   endWrite(): number {
     const words = this.#words;
-    const version = (words[VERSION] + 1) & VERSION_MASK;
-    // Advance the version BEFORE the next writer can begin.
-    Atomics.store(words, VERSION, version);
+    const counter = (words[COUNTER] + 1) & COUNTER_MASK;
+    // Advance the counter BEFORE the next writer can begin.
+    Atomics.store(words, COUNTER, counter);
     Atomics.store(words, LOCK, FREE);
-    return version;
+    return counter;
   }
 
-  version(): number {
-    return Atomics.load(this.#words, VERSION);
+  counter(): number {
+    return Atomics.load(this.#words, COUNTER);
   }
 
   /** Returns the file offset of a recent batch. It is only a hint, and may be wrong. */

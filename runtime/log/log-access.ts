@@ -91,8 +91,8 @@ export interface SharedStoreCalls extends FastAppender {
   append(entry: AppendRequest, completion: Completion<number>, check?: () => void): void;
   /**
    * Asks all other writers to wait until this thread has appended, but for at most `ms`, or by default
-   * briefly. It may block for a few milliseconds. If that is not enough, it returns the steps of a longer wait,
-   * which ends without a reservation if a writer has stalled.
+   * briefly. It may block for a few milliseconds. If that is not enough, it returns the steps of a longer
+   * wait, which ends without a reservation if a writer has stalled.
    * @param meanwhile Called during the wait, after this process has received new entries.
    */
   reserve(ms?: number, meanwhile?: () => void): Procedure<void> | undefined;

@@ -474,7 +474,7 @@ export class Views {
 
   /**
    * Brings the views up to date before a read. If the log has nothing new, this costs three atomic loads,
-   * plus a system call in a shared store.
+   * and in a shared store also a read of the clock.
    */
   #catchUp(): void {
     // apply() sees the view as it is.

@@ -144,7 +144,9 @@ export class FileLock {
     });
   }
 
-  /** Gives up if no thread can write. The transaction may only read, and otherwise its append reports that. */
+  /**
+   * Gives up if no thread can write. The transaction may only read, and otherwise its append reports that.
+   */
   *#waitToReserve(attempt: () => boolean): Procedure<void> {
     const file = this.#file;
     const [deadline, backoff] = [new Deadline(this.#client), new RepairBackoff(this.#client)];

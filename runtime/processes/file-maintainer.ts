@@ -4,7 +4,7 @@
  * meanwhile, and does the upkeep that no caller should wait for:
  *
  *   follow    applies other processes' batches and trims, syncs, and evicts positions from memory
- *   maintain  grows and shrinks the file, claims it for the lock page, repairs the end mark, and checkpoints
+ *   maintain  grows and shrinks the file, makes the lock page exempt, repairs the end mark, and checkpoints
  *             the stream state
  *
  * It keeps no state that matters, so a replacement simply starts again.
@@ -167,16 +167,16 @@ export class FileMaintainer implements Actor {
     const isTrimPending =
       Math.min(sequencer.trimMark(), storeProgress?.retainedFrom() ?? 0) < trimMark;
     if (!hasJoined || isTrimPending || sequencer.durableMark() < cursor.mark) return undefined;
-    return this.#lock.mayHaveClaim ? undefined : `${cursor.last.number}`;
+    return this.#lock.mayBeExempt ? undefined : `${cursor.last.number}`;
   }
 
   *#round(): Procedure<void> {
     const client = this.#client;
     const file = this.#file;
     const { sequencer } = client.memory;
-    this.#updateClaim();
+    this.#updateExemption();
     // Look at the file itself, so that damage is noticed.
-    this.#lock.forgetVersion();
+    this.#lock.forgetCounter();
     yield* file.sync();
     if (file.isClosed) return;
     this.#applyTrims();
@@ -200,14 +200,14 @@ export class FileMaintainer implements Actor {
   }
 
   /**
-   * Claims the store while it is being written. An idle store has no claim, so that a process with another
-   * page can join even if all running processes are frozen.
+   * Makes the lock page exempt while the store is being written. In an idle store no page is exempt, so that
+   * a process with another page can join even if all running processes are frozen.
    */
-  #updateClaim(): void {
+  #updateExemption(): void {
     const { sequencer } = this.#client.memory;
     const isBusy = sequencer.tail() > this.#seenTail && sequencer.rejectReason() === 0;
     this.#seenTail = sequencer.tail();
-    this.#client.outsideFlight(() => this.#lock.trySetClaim(isBusy && this.#lock.isAlone));
+    this.#client.outsideFlight(() => this.#lock.trySetExempt(isBusy && this.#lock.isAlone));
   }
 
   /** Applies the store's trims. Holds and pins of this process defer them, unless the log is too large. */

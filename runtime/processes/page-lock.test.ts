@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DECLINED } from '../../shared-memory/lane.ts';
-import { BRIEF_MS, LEASE_MS } from './page-lock.ts';
+import { BRIEF_MS, TRUST_MS } from './page-lock.ts';
 import { appendIn, newSetup, opened } from './testing/simulation/scripted-processes.ts';
 import type { ProcessSetup, SimulatedProcess } from './testing/simulation/simulated-process.ts';
 
@@ -10,17 +10,17 @@ const test = suite('the lock page');
 
 const fileOf = ({ threads }: SimulatedProcess) => threads[1].file;
 
-function openedWithPage(setup: ProcessSetup, token: number): SimulatedProcess {
-  setup.machine.tokenFor = () => token;
+function openedWithPage(setup: ProcessSetup, pageNumber: number): SimulatedProcess {
+  setup.machine.pageNumberFor = () => pageNumber;
   return opened(setup);
 }
 
-function setClaim(process: SimulatedProcess, isWanted: boolean): void {
-  fileOf(process).pageLock.trySetClaim(isWanted);
+function setExemption(process: SimulatedProcess, isWanted: boolean): void {
+  fileOf(process).pageLock.trySetExempt(isWanted);
 }
 
-function isClaimed(process: SimulatedProcess): boolean {
-  return fileOf(process).pageLock.mayHaveClaim;
+function isExempt(process: SimulatedProcess): boolean {
+  return fileOf(process).pageLock.mayBeExempt;
 }
 
 function tailIn(process: SimulatedProcess): number {
@@ -42,19 +42,19 @@ function atPoints(
   };
 }
 
-/** Returns two processes whose common page has claimed the store. */
-function claimingPair(): [ProcessSetup, SimulatedProcess, SimulatedProcess] {
+/** Returns two processes whose common page is exempt. */
+function exemptPair(): [ProcessSetup, SimulatedProcess, SimulatedProcess] {
   const setup = newSetup(4096);
   const [first, second] = [opened(setup), opened(setup)];
-  // The first lock of a thread would renew the claim.
+  // The first lock of a thread would renew the exemption.
   assert.ok(fileOf(second).tryWithLock(() => {}));
-  setClaim(first, true);
-  assert.ok(isClaimed(second));
+  setExemption(first, true);
+  assert.ok(isExempt(second));
   return [setup, first, second];
 }
 
-test('a claimed store is written and read without a lock or a read of the system', () => {
-  const [setup, writer, reader] = claimingPair();
+test('an exempt page lets threads write and read without a lock or a read of the system', () => {
+  const [setup, writer, reader] = exemptPair();
   appendIn(writer);
   tailIn(reader);
   const points: string[] = [];
@@ -68,7 +68,7 @@ test('a claimed store is written and read without a lock or a read of the system
 });
 
 test('a read during a write does not hide that write from the next read', () => {
-  const [setup, writer, reader] = claimingPair();
+  const [setup, writer, reader] = exemptPair();
   const tails: number[] = [];
   const read = (): void => void tails.push(tailIn(reader));
   atPoints(setup, ['write', read], ['endWrite', read]);
@@ -77,7 +77,7 @@ test('a read during a write does not hide that write from the next read', () => 
 });
 
 test('the lock is taken from a dead writer, but not from a stalled one', () => {
-  const [setup, writer, other] = claimingPair();
+  const [setup, writer, other] = exemptPair();
   const positions: number[] = [];
   const stall = (): void => {
     positions.push(appendIn(other));
@@ -93,7 +93,7 @@ test('the lock is taken from a dead writer, but not from a stalled one', () => {
 });
 
 test('a thread that has lost its reservation does not write', () => {
-  const [setup, slow, other] = claimingPair();
+  const [setup, slow, other] = exemptPair();
   const { pageLock } = fileOf(other);
   const takeOver = (): void => {
     assert.not(pageLock.tryLock());
@@ -105,7 +105,7 @@ test('a thread that has lost its reservation does not write', () => {
 });
 
 test('a thread that has waited for its turn comes before the last holder', () => {
-  const [setup, busy, waiting] = claimingPair();
+  const [setup, busy, waiting] = exemptPair();
   const [own, other] = [fileOf(busy).pageLock, fileOf(waiting).pageLock];
   for (let ms = 0; ms < 5; ms++, setup.machine.nowMs++) {
     assert.ok(own.tryReserve(BRIEF_MS));
@@ -115,45 +115,45 @@ test('a thread that has waited for its turn comes before the last holder', () =>
   assert.equal([own.tryReserve(BRIEF_MS), other.tryReserve(BRIEF_MS)], [false, true]);
 });
 
-test('a process with another page joins only once the claim has ended', () => {
-  const [setup, first] = claimingPair();
+test('a process with another page joins only once the exemption has ended', () => {
+  const [setup, first] = exemptPair();
   assert.not(openedWithPage(setup, 2).isOpen);
-  setClaim(first, false);
+  setExemption(first, false);
   assert.ok(openedWithPage(setup, 2).isOpen);
 });
 
-test('the claim of dead processes does not count', () => {
-  const [setup, first, second] = claimingPair();
+test('the exemption of dead processes does not count', () => {
+  const [setup, first, second] = exemptPair();
   for (const process of [first, second]) process.kill();
   assert.ok(openedWithPage(setup, 2).isOpen);
 });
 
-test('a claim that has outlived its users is void for a later user of the page', () => {
-  const [setup, first, second] = claimingPair();
+test('an exemption that has outlived its users is void for a later user of the page', () => {
+  const [setup, first, second] = exemptPair();
   for (const process of [first, second]) process.kill();
   const other = openedWithPage(setup, 2);
   const { pageLock } = fileOf(other);
   appendIn(other);
   const late = openedWithPage(setup, 1);
-  setup.machine.nowMs += LEASE_MS;
+  setup.machine.nowMs += TRUST_MS;
   appendIn(late);
   assert.ok(pageLock.tryLock());
   assert.is(appendIn(late), DECLINED);
 });
 
-for (const token of [0, 2]) {
-  test(`the store is not claimed beside the page ${token}`, () => {
+for (const pageNumber of [0, 2]) {
+  test(`a page is not exempt beside the page ${pageNumber}`, () => {
     const setup = newSetup(4096);
-    const [first] = [opened(setup), openedWithPage(setup, token)];
-    setClaim(first, true);
-    assert.not(isClaimed(first));
+    const [first] = [opened(setup), openedWithPage(setup, pageNumber)];
+    setExemption(first, true);
+    assert.not(isExempt(first));
   });
 }
 
 test('writers with different pages do not overwrite each other', () => {
   const setup = newSetup(4096);
   const [first, second] = [opened(setup), openedWithPage(setup, 2)];
-  setup.machine.nowMs += LEASE_MS;
+  setup.machine.nowMs += TRUST_MS;
   assert.equal([first, second, first, second].map(appendIn), [0, 1, 2, 3]);
 });
 
@@ -171,7 +171,7 @@ test('a reader sees the write of a process with another page that has left again
   const reader = opened(setup);
   tailIn(reader);
   const writer = openedWithPage(setup, 2);
-  setup.machine.nowMs += LEASE_MS;
+  setup.machine.nowMs += TRUST_MS;
   appendIn(writer);
   writer.kill();
   assert.is(tailIn(reader), 1);

@@ -8,10 +8,16 @@
  * frozen process. A lock in the state `writing` is taken only from a dead thread.
  *
  * Processes that cannot map each other's page, such as those of two containers, have different pages. So a
- * writer also takes the system's lock on the store's file, unless its page has *claimed* the store. And a
- * reader trusts the page's version only for LEASE_MS after it has found no other page.
+ * writer also takes the system's lock on the store's file, unless its page is *exempt* from that. And a
+ * reader trusts the page's counter only for TRUST_MS after it has found no other page.
  */
-import { Claim, FREE, holderOf, isWriting, type LockPage } from '../../shared-memory/lock-page.ts';
+import {
+  Exemption,
+  FREE,
+  holderOf,
+  isWriting,
+  type LockPage,
+} from '../../shared-memory/lock-page.ts';
 import { HeaderMarks, Mark, writeMark } from '../store/header-marks.ts';
 import type { PageUsers } from '../store/page-users.ts';
 import type { StoreFile } from '../store/store-file.ts';
@@ -23,7 +29,7 @@ import type { SystemWriteLock } from '../store/store-lock.ts';
  */
 export const BRIEF_MS = 10;
 /** A thread that finds another page waits this long before its first write. */
-export const LEASE_MS = 50;
+export const TRUST_MS = 50;
 /**
  * A thread that has waited this long becomes the next in line, and other threads then leave the lock to it
  * for as long. Handing the lock over at once would cost a wake-up for each change. For the gain, see
@@ -36,7 +42,7 @@ const STALLED_MS = 5;
 const NAP_MS = 0.05;
 /** retryBriefly() blocks for at most about this long. */
 const BLOCK_MS_MAX = 10;
-/** Stands for a version that is not known. It is odd, like the version during a write. */
+/** Stands for a counter that is not known. It is odd, like the counter during a write. */
 const UNKNOWN = -1;
 
 export interface PageLockParts {
@@ -55,18 +61,18 @@ export class PageLock {
   readonly #parts: PageLockParts;
   readonly #page: LockPage;
   readonly #id: number;
-  /** When this thread may first write. Undefined once it has found that no other page has a claim. */
+  /** When this thread may first write. Undefined once it has found that no other page has an exemption. */
   #admittedMs: number | undefined;
   #hasSystemLock = false;
   /** Whether the last check has found no other page, and until when that result is used. */
   #isAlone = false;
-  #leaseEndMs = Number.NEGATIVE_INFINITY;
-  /** The version at which this thread has read the file to its end, and that of the read in progress. */
-  #readVersion = UNKNOWN;
-  #readingVersion = UNKNOWN;
+  #trustEndMs = Number.NEGATIVE_INFINITY;
+  /** The counter at which this thread has read the file to its end, and that of the read in progress. */
+  #readCounter = UNKNOWN;
+  #readingCounter = UNKNOWN;
   #isAtEnd = false;
   /** The state of the lock that last made this thread wait, and since when the lock has had that state. */
-  #waitsFor = { word: FREE, version: UNKNOWN, sinceMs: 0 };
+  #waitsFor = { word: FREE, counter: UNKNOWN, sinceMs: 0 };
   /** Since when this thread has been waiting for the lock, if it is. */
   #waitingSinceMs: number | undefined;
 
@@ -76,37 +82,37 @@ export class PageLock {
     this.#page = parts.page;
     this.#id = parts.users.id;
     // The users of another page may have checked for other pages just before this thread came.
-    const waitMs = parts.users.hasOtherPage(false) ? LEASE_MS : 0;
+    const waitMs = parts.users.hasOtherPage(false) ? TRUST_MS : 0;
     this.#admittedMs = parts.now() + waitMs;
   }
 
   /** Whether all threads use this page. It may be out of date, but then no other thread has written yet. */
   get isAlone(): boolean {
     const nowMs = this.#parts.now();
-    if (nowMs < this.#leaseEndMs) return this.#isAlone;
-    this.#isAlone = this.#page.token !== 0 && !this.#parts.users.hasOtherPage(true);
-    // The lease starts BEFORE the check.
-    this.#leaseEndMs = nowMs + LEASE_MS;
-    // A thread with another page may have come, written and left since the last lease.
-    this.forgetVersion();
+    if (nowMs < this.#trustEndMs) return this.#isAlone;
+    this.#isAlone = this.#page.pageNumber !== 0 && !this.#parts.users.hasOtherPage(true);
+    // The trust starts BEFORE the check.
+    this.#trustEndMs = nowMs + TRUST_MS;
+    // A thread with another page may have come, written and left since the last check.
+    this.forgetCounter();
     return this.#isAlone;
   }
 
   /** Returns true if the file may have changed since endRead(). Call it BEFORE reading the file. */
   beginRead(): boolean {
-    const version = this.isAlone ? this.#page.version() : UNKNOWN;
-    this.#readingVersion = version;
-    return version !== this.#readVersion || isWriting(version);
+    const counter = this.isAlone ? this.#page.counter() : UNKNOWN;
+    this.#readingCounter = counter;
+    return counter !== this.#readCounter || isWriting(counter);
   }
 
   /** Records that the read since beginRead() has reached the end of the file. */
   endRead(): void {
-    this.#readVersion = this.#readingVersion;
+    this.#readCounter = this.#readingCounter;
   }
 
   /** Makes the next read look at the file. */
-  forgetVersion(): void {
-    this.#readVersion = this.#readingVersion = UNKNOWN;
+  forgetCounter(): void {
+    this.#readCounter = this.#readingCounter = UNKNOWN;
   }
 
   /** Reserves the lock for `ms`, or returns false. Call it repeatedly to outwait the other threads. */
@@ -137,13 +143,13 @@ export class PageLock {
   tryLock(): boolean {
     const page = this.#page;
     if (!this.tryReserve(BRIEF_MS)) return false;
-    const version = page.tryBeginWrite(this.#id);
-    if (version < 0) return false;
-    const isClaimed = this.#admittedMs === undefined && page.claim() === Claim.HELD;
-    // Without the claim, only the lease would vouch for the version. A write must not depend on a clock.
-    this.isUnchanged = isClaimed && version === this.#readVersion && !isWriting(version);
+    const counter = page.tryBeginWrite(this.#id);
+    if (counter < 0) return false;
+    const isExempt = this.#admittedMs === undefined && page.exemption() === Exemption.HELD;
+    // Without the exemption, only the clock would vouch for the counter. A write must not depend on a clock.
+    this.isUnchanged = isExempt && counter === this.#readCounter && !isWriting(counter);
     this.#isAtEnd = false;
-    if (isClaimed) return true;
+    if (isExempt) return true;
     let isLocked = false;
     try {
       this.#hasSystemLock = this.#parts.systemLock.tryLock();
@@ -170,8 +176,8 @@ export class PageLock {
       if (this.#hasSystemLock) this.#parts.systemLock.unlock();
     } finally {
       this.#hasSystemLock = false;
-      const version = this.#page.endWrite();
-      if (this.#isAtEnd) this.#readVersion = version;
+      const counter = this.#page.endWrite();
+      if (this.#isAtEnd) this.#readCounter = counter;
     }
   }
 
@@ -187,51 +193,52 @@ export class PageLock {
   }
 
   /** Whether the store's header may name this page. */
-  get mayHaveClaim(): boolean {
-    return this.#page.claim() !== Claim.NONE;
+  get mayBeExempt(): boolean {
+    return this.#page.exemption() !== Exemption.NONE;
   }
 
   /**
-   * Claims the store for this page unless there is another page, or gives the claim up. It waits briefly for
+   * Makes this page exempt unless there is another page, or ends its exemption. It waits briefly for
    * the lock, and does nothing without it. Throws system errors.
    */
-  trySetClaim(isWanted: boolean): void {
-    if (this.#page.claim() === (isWanted ? Claim.HELD : Claim.NONE)) return;
+  trySetExempt(isWanted: boolean): void {
+    if (this.#page.exemption() === (isWanted ? Exemption.HELD : Exemption.NONE)) return;
     if (!this.tryLock() && !this.retryBriefly(() => this.tryLock())) return this.cancel();
     try {
-      this.#setClaim(isWanted);
+      this.#setExempt(isWanted);
     } finally {
       this.unlock();
     }
   }
 
-  #setClaim(isWanted: boolean): void {
+  #setExempt(isWanted: boolean): void {
     const { store, users } = this.#parts;
     const page = this.#page;
-    // Another thread has claimed the store meanwhile.
+    // Another thread has made the page exempt meanwhile.
     if (isWanted && !this.#hasSystemLock) return;
     // Check WITH the system's lock. A thread that comes later needs that lock to read the mark.
-    const claims = isWanted && !users.hasOtherPage(true);
+    const isExempt = isWanted && !users.hasOtherPage(true);
     // FIRST, so that no writer relies on the mark, and another thread resets it if this one dies.
-    page.setClaim(Claim.CHANGING);
+    page.setExemption(Exemption.CHANGING);
     if (!new HeaderMarks(store.file, store.shape.id).load().isWritable) return;
-    if (writeMark(store.file, Mark.CLAIM, claims ? page.token : 0))
-      page.setClaim(claims ? Claim.HELD : Claim.NONE);
+    if (writeMark(store.file, Mark.EXEMPT_PAGE, isExempt ? page.pageNumber : 0))
+      page.setExemption(isExempt ? Exemption.HELD : Exemption.NONE);
   }
 
   /**
-   * Returns whether this thread may write. Needs the system's lock. Once it may, no other page can get a
-   * claim or a lease while the thread is alive.
+   * Returns whether this thread may write. Needs the system's lock. Once it may, no other page can become
+   * exempt, or trust its counter, while the thread is alive.
    */
   #isAdmitted(): boolean {
     const { store, users, now } = this.#parts;
     if (this.#admittedMs === undefined) return true;
     if (now() < this.#admittedMs) return false;
-    const token = new HeaderMarks(store.file, store.shape.id).load().get(Mark.CLAIM);
-    const isOwn = token !== 0 && token === this.#page.token;
-    if (token !== 0 && !isOwn && users.isPageUsed(token)) return false;
-    // Renew the page's claim. It was void if all other users died before this thread counted as one.
-    if (isOwn || this.#page.claim() === Claim.HELD) this.#page.setClaim(Claim.CHANGING);
+    const pageNumber = new HeaderMarks(store.file, store.shape.id).load().get(Mark.EXEMPT_PAGE);
+    const isOwn = pageNumber !== 0 && pageNumber === this.#page.pageNumber;
+    if (pageNumber !== 0 && !isOwn && users.isPageUsed(pageNumber)) return false;
+    // Renew the page's exemption. It was void if all other users died before this thread counted as one.
+    if (isOwn || this.#page.exemption() === Exemption.HELD)
+      this.#page.setExemption(Exemption.CHANGING);
     this.#admittedMs = undefined;
     return true;
   }
@@ -239,10 +246,10 @@ export class PageLock {
   /** Waits in line. Returns true if the holder of `word`, or the next in line, has had its time. */
   #mayTakeOver(word: number): boolean {
     const page = this.#page;
-    const [version, nowMs] = [page.version(), this.#parts.now()];
+    const [counter, nowMs] = [page.counter(), this.#parts.now()];
     if (nowMs - (this.#waitingSinceMs ??= nowMs) >= TURN_MS) page.tryReplaceNext(0, this.#id);
-    if (word !== this.#waitsFor.word || version !== this.#waitsFor.version)
-      this.#waitsFor = { word, version, sinceMs: nowMs };
+    if (word !== this.#waitsFor.word || counter !== this.#waitsFor.counter)
+      this.#waitsFor = { word, counter, sinceMs: nowMs };
     const ms = nowMs - this.#waitsFor.sinceMs;
     // Ids are not reused, so a word that still names the dead thread cannot belong to another one.
     if (isWriting(word)) return ms >= STALLED_MS && !this.#parts.users.isAlive(holderOf(word));
@@ -253,7 +260,7 @@ export class PageLock {
   #endWait(): void {
     this.#waitingSinceMs = undefined;
     this.#waitsFor.word = FREE;
-    this.#waitsFor.version = UNKNOWN;
+    this.#waitsFor.counter = UNKNOWN;
     this.#page.tryReplaceNext(this.#id, 0);
   }
 }

@@ -11,9 +11,11 @@
 import { randomInt } from 'node:crypto';
 import { requirePackage } from '../../actors/start-thread.ts';
 import { LOCK_PAGE_BYTES, LockPage } from '../../shared-memory/lock-page.ts';
-import { type PageName, TOKEN_END } from '../store/page-users.ts';
+import { PAGE_NUMBER_END, type PageName } from '../store/page-users.ts';
 
-/** A page that a thread has mapped. If the thread is terminated, the mapping lasts until its process exits. */
+/**
+ * A page that a thread has mapped. If the thread is terminated, the mapping lasts until its process exits.
+ */
 export interface MappedPage {
   readonly page: LockPage;
   /** Undefined if the page is private to the thread. */
@@ -40,15 +42,15 @@ const NO_MAPPER: Mapper = () => undefined;
 let mapper: Mapper | undefined;
 
 /** Returns a new page, which is private if the system cannot share one. */
-export function createPage(isTokenUsed: (token: number) => boolean): MappedPage {
-  let token: number;
-  do token = randomInt(1, TOKEN_END);
-  while (isTokenUsed(token));
+export function createPage(isNumberUsed: (pageNumber: number) => boolean): MappedPage {
+  let pageNumber: number;
+  do pageNumber = randomInt(1, PAGE_NUMBER_END);
+  while (isNumberUsed(pageNumber));
   const nonce = randomInt(2 ** 31);
-  const mapping = (mapper ??= loadMapper())({ token, nonce, segment: 0 }, true);
+  const mapping = (mapper ??= loadMapper())({ pageNumber, nonce, segment: 0 }, true);
   if (mapping === undefined) return privatePage();
-  const mapped = pageIn(mapping, { token, nonce, segment: mapping.segment });
-  mapped.page.identify(token, nonce);
+  const mapped = pageIn(mapping, { pageNumber, nonce, segment: mapping.segment });
+  mapped.page.identify(pageNumber, nonce);
   return mapped;
 }
 
@@ -58,7 +60,7 @@ export function openPage(name: PageName): MappedPage | undefined {
   if (mapping === undefined) return undefined;
   const mapped = pageIn(mapping, name);
   // In another namespace, the id belongs to another segment.
-  if (mapped.page.token === name.token && mapped.page.nonce === name.nonce) return mapped;
+  if (mapped.page.pageNumber === name.pageNumber && mapped.page.nonce === name.nonce) return mapped;
   return void mapped.unmap();
 }
 
@@ -118,8 +120,8 @@ function sectionMapper(koffi: Koffi): Mapper {
   const mapView = declare('intptr_t', 'MapViewOfFile(intptr_t, int, int, int, size_t)');
   const unmapView = declare('int', 'UnmapViewOfFile(intptr_t)');
   const closeHandle = declare('int', 'CloseHandle(intptr_t)');
-  return ({ token, nonce }, isNew) => {
-    const name = `Local\\tangolog-${token}-${nonce}`;
+  return ({ pageNumber, nonce }, isNew) => {
+    const name = `Local\\tangolog-${pageNumber}-${nonce}`;
     // The section has its name only while a handle is open.
     const handle = isNew
       ? create(PAGING_FILE, null, PAGE_READWRITE, 0, LOCK_PAGE_BYTES, name)

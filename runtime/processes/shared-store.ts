@@ -1,7 +1,7 @@
 /**
  * Opens and closes a store that processes share, for the log's owner.
  *
- *   the first process   locks the directory, and recovers, creates or resizes the store as without `processes`
+ *   the first process   locks the directory, and recovers, creates or resizes the store
  *   a later process     finds the end of the store without stopping the others, and changes no size
  *   both                enter the roster with a new process number, and write a batch that records it
  *
@@ -275,7 +275,7 @@ export class SharedStore {
       const mapped = page && openPage(page);
       if (mapped !== undefined) return mapped;
     }
-    return createPage((token) => hasUsers(file.fd, token, token + 1));
+    return createPage((number) => hasUsers(file.fd, number, number + 1));
   }
 
   /** Waits for the write lock, and joins the store. See StoreMember.tryJoin(). */

@@ -139,8 +139,8 @@ export class StoreMember {
    */
   tryLeave(hasOtherProcesses: () => boolean): boolean {
     const { storeProgress } = this.#parts.memory;
-    // The remaining processes may be blocked. Their maintainers claim the store again if they write.
-    this.#lock.trySetClaim(false);
+    // The remaining processes may be blocked. Their maintainers make the page exempt again if they write.
+    this.#lock.trySetExempt(false);
     return this.#tryWithLock(() => {
       // An unrecorded process must not erase the grant window of an earlier run.
       const isRecorded = storeProgress?.unrecordedProcess() === 0;

@@ -258,7 +258,9 @@ export class StoreWriter {
     this.#write(changes, writer.segments.count, offset, store.shape.segmentBytes);
   }
 
-  /** Writes the batch at `offset`, from where its segment has `bytesLeft`. The file has that many `segments`. */
+  /**
+   * Writes the batch at `offset`, from where its segment has `bytesLeft`. The file has that many `segments`.
+   */
   #write(
     changes: HeaderChanges,
     segments: number,

@@ -76,7 +76,9 @@ export function lockDirectory(
   });
 }
 
-/** Joins the processes that share the directory's store, or resolves to undefined if that is not possible now. */
+/**
+ * Joins the processes that share the directory's store, or resolves to undefined if that is not possible now.
+ */
 export async function tryJoinDirectory(directory: string): Promise<DirectoryLock | undefined> {
   try {
     const lock = new DirectoryLock(realpathSync(directory));

@@ -38,8 +38,8 @@ export class FileUpkeep {
   }
 
   /**
-   * Adds a segment if fewer than `wantedBytes` are free, or if the file is at a quota. Returns false if it has
-   * added none, for example because there was no space a moment ago. Throws other errors.
+   * Adds a segment if fewer than `wantedBytes` are free, or if the file is at a quota. Returns false if it
+   * has added none, for example because there was no space a moment ago. Throws other errors.
    * @param grow Adds the segment, if `writer` must not do so itself.
    */
   tryGrow(
@@ -81,7 +81,9 @@ export class FileUpkeep {
     return this.#shrinking.isDue(segments, this.#client.context.now(), this.isAtQuota);
   }
 
-  /** Runs `step`, a step of shrinking that returns the file's segments if it was the last. Rethrows errors. */
+  /**
+   * Runs `step`, a step of shrinking that returns the file's segments if it was the last. Rethrows errors.
+   */
   shrink(step: () => Segments | undefined): void {
     try {
       const segments = step();

@@ -4,7 +4,7 @@
  * destroy them.
  *
  *  464 +---------------------------------------------------------------+
- *      | CLAIM: number (64 bit), CRC-32                                |
+ *      | EXEMPT_PAGE: number (64 bit), CRC-32                          |
  *  476 | DURABLE: number (64 bit), CRC-32                              |
  *  488 | MISSING: number (64 bit), CRC-32                              |
  *  500 | FAILED_SYNCS: number (64 bit), CRC-32                         |
@@ -19,8 +19,8 @@ import { isFull, type OpenFile, type ReadableFile, writeFully } from './file-sys
 
 /** The file offsets of the marks. */
 export const Mark = {
-  /** The token of the lock page whose users write without the system's lock (processes/page-lock.ts). */
-  CLAIM: 464,
+  /** The number of the lock page whose users write without the system's lock (processes/page-lock.ts). */
+  EXEMPT_PAGE: 464,
   /** The number of a batch that has been durable. It never decreases. */
   DURABLE: 476,
   /** The number of a batch that a running process of a shared store has seen, and no longer finds. */
@@ -99,7 +99,7 @@ export function writeMark(file: OpenFile, mark: Mark, number: number): boolean {
 
 /** Restores the padding of a header block that has been read into `block`. */
 export function eraseMarks(block: Buffer): void {
-  block.fill(PADDING, Mark.CLAIM, SECTOR_BYTES);
+  block.fill(PADDING, Mark.EXEMPT_PAGE, SECTOR_BYTES);
 }
 
 /** Returns undefined if the mark is torn or damaged. */

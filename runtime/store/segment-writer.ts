@@ -136,7 +136,9 @@ export class SegmentWriter {
     return batch.bytes;
   }
 
-  /** Starts the lowest free segment for `batch`, which the caller writes. Returns the segment's file offset. */
+  /**
+   * Starts the lowest free segment for `batch`, which the caller writes. Returns the segment's file offset.
+   */
   beginSegment(batch: BatchWriter, trimMark: number): number {
     this.segments.next(this.#end.mark, trimMark, isMinimal(batch));
     // Stay in the new segment even if the write fails. The failed batch may still be intact on disk, so its

@@ -237,7 +237,9 @@ export async function lockShared(log: FileHandle): Promise<boolean> {
   return true;
 }
 
-/** Adds the calling thread to the users of `page`. Rejects with ERR_LOCKED if a stopped process prevents it. */
+/**
+ * Adds the calling thread to the users of `page`. Rejects with ERR_LOCKED if a stopped process prevents it.
+ */
 export async function usePage(
   log: FileHandle,
   page: LockPage,

@@ -17,7 +17,7 @@ const STORE = 'runtime/store/disk-store';
 const WINDOW = 'runtime/store/window';
 const FILE_READER = 'runtime/store/file-reader';
 const MISREAD = /a reader finds what was acknowledged/;
-const WRITE = 'this.#put(batch, head, beginsSegment, false);';
+const WRITE = 'this.#put(batch, head, beginsSegment);';
 const SYNC = `${WRITE}\n        this.file.sync();`;
 const NO_FILL = ['&& this.#tryFill(writer.mark)', '&& false'] as const;
 /** This many crash images are enough to catch every mutant that crash images can catch. */

@@ -2,7 +2,7 @@
  * Commits several async transactions of one thread in one entry, if processes share the store. Every append
  * costs a system call there, so calls that are made in the same event-loop tick form a group.
  *
- *   round:  reserve the write lock ──▶ catch up ──▶ run the functions on one snapshot ──▶ append at that snapshot
+ *   round:  reserve ──▶ catch up ──▶ run the functions on one snapshot ──▶ append at that snapshot
  *
  * A round ends before the first transaction that reads or changes something that an earlier transaction of
  * the round has changed. The transactions of a round are therefore independent, and running them on one

@@ -32,10 +32,10 @@ export class Reservations implements TransactionOrder {
    */
   #isWorthReserving = true;
 
-  constructor(client: LogClient, store: SharedStoreCalls, playback: Pick<Playback, 'tryPlayTo'>) {
+  constructor(client: LogClient, store: SharedStoreCalls, playback: Playback) {
     this.#client = client;
     this.#store = store;
-    this.#playMeanwhile = () => void playback.tryPlayTo(client.tail());
+    this.#playMeanwhile = () => void (playback.isBusy || playback.tryPlayTo(client.tail()));
   }
 
   beforeAttempt(isReadOnly: boolean): Procedure<void> | undefined {

@@ -19,15 +19,15 @@ function simulation(message: RegExp, firstSeed: number): CatchingTest {
 
 export const PROCESS_MUTANTS: readonly Mutant[] = [
   {
-    what: 'a reader trusts a version that it has read during a write',
+    what: 'a reader trusts a counter that it has read during a write',
     file: LOCK,
-    edits: [[' || isWriting(version);', ';']],
+    edits: [[' || isWriting(counter);', ';']],
     seenBy: [LOCK, 'does not hide that write'],
   },
   {
-    what: 'a write leaves the version unchanged until it has ended',
+    what: 'a write leaves the counter unchanged until it has ended',
     file: 'shared-memory/lock-page',
-    edits: [['Atomics.or(words, VERSION, WRITING)', 'Atomics.load(words, VERSION)']],
+    edits: [['Atomics.or(words, COUNTER, WRITING)', 'Atomics.load(words, COUNTER)']],
     seenBy: [LOCK, 'does not hide that write'],
   },
   {
@@ -39,43 +39,43 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
   {
     what: 'a thread writes after it has lost its reservation',
     file: LOCK,
-    edits: [['if (version < 0)', 'if (false)']],
+    edits: [['if (counter < 0)', 'if (false)']],
     seenBy: [LOCK, 'has lost its reservation'],
   },
   {
-    what: 'a writer ignores the claim of another page',
+    what: 'a writer ignores the exemption of another page',
     file: LOCK,
-    edits: [['users.isPageUsed(token)', 'false']],
-    seenBy: [LOCK, 'once the claim has ended'],
+    edits: [['users.isPageUsed(pageNumber)', 'false']],
+    seenBy: [LOCK, 'once the exemption has ended'],
   },
   {
-    what: 'a new thread relies on the claim of dead threads',
+    what: 'a new thread relies on the exemption of dead threads',
     file: LOCK,
-    edits: [['isOwn || this.#page.claim() === Claim.HELD', 'false']],
+    edits: [['isOwn || this.#page.exemption() === Exemption.HELD', 'false']],
     seenBy: [LOCK, 'is void for a later user'],
   },
   {
-    what: 'a page claims the store beside another page',
+    what: 'a page becomes exempt beside another page',
     file: LOCK,
     edits: [['isWanted && !users.hasOtherPage(true)', 'isWanted']],
-    seenBy: [LOCK, 'not claimed beside'],
+    seenBy: [LOCK, 'not exempt beside'],
   },
   {
-    what: 'a writer without the claim trusts the version',
+    what: 'a writer without the exemption trusts the counter',
     file: LOCK,
-    edits: [['this.isUnchanged = isClaimed && ', 'this.isUnchanged = ']],
+    edits: [['this.isUnchanged = isExempt && ', 'this.isUnchanged = ']],
     seenBy: [LOCK, 'do not overwrite each other'],
   },
   {
-    what: 'a thread with another page writes before the leases have ended',
+    what: 'a thread with another page writes while readers trust their counters',
     file: LOCK,
-    edits: [['? LEASE_MS : 0', '? 0 : 0']],
+    edits: [['? TRUST_MS : 0', '? 0 : 0']],
     seenBy: [LOCK, 'sees the first write'],
   },
   {
-    what: 'a new lease trusts the version of the last one',
+    what: 'a reader trusts its counter from before the last check',
     file: LOCK,
-    edits: [['this.forgetVersion();', '']],
+    edits: [['this.forgetCounter();', '']],
     seenBy: [LOCK, 'has left again'],
   },
   {

@@ -185,7 +185,7 @@ faults('a flipped bit is harmless, discards the last batch, or is reported', () 
       damaged.flip(STORE_NAME, at, bit);
       const outcome = outcomeOf(damaged, model);
       // A damaged mark is ignored.
-      const isInMark = at >= Mark.CLAIM && at < SECTOR_BYTES;
+      const isInMark = at >= Mark.EXEMPT_PAGE && at < SECTOR_BYTES;
       // An earlier format with the current checksum is an interrupted upgrade.
       const isEarlierFormat = at === FORMAT_AT && (FORMAT ^ (1 << bit)) < FORMAT;
       const expected = isInMark || isEarlierFormat ? 'right' : 'corrupt';

@@ -75,7 +75,8 @@ linuxTest('reads and changes need no read and no lock of the system', async () =
   const calls = (): void => {
     for (let i = 0; i < CALLS; i++) map.get(`${map.updateSync('n', increment)}`);
   };
-  // The store is claimed once it is being written, and each lease begins with a few system calls.
+  // The page becomes exempt once the store is being written, and each check for other pages takes a few
+  // system calls.
   await until('calls without system calls', () => systemCallsOf(calls) === 0);
 });
 
@@ -143,8 +144,8 @@ for (const [kind, start] of Object.entries(OUTSIDERS)) {
       const insider = await shared.openPeer(LATER);
       await startWriting(insider);
       const count = await stopWriting(insider);
-      const claim = () => fs.readFileSync(join(shared.directory, 'log')).subarray(464, 476);
-      await until('the claim has ended', () => claim().every((byte) => byte === 0x0a));
+      const exemption = () => fs.readFileSync(join(shared.directory, 'log')).subarray(464, 476);
+      await until('the exemption has ended', () => exemption().every((byte) => byte === 0x0a));
       await shared.stopOutsideWrite(insider);
       const outsider = await openOutsider();
       const update = outsider.run(async ({ tango }) =>
@@ -171,7 +172,7 @@ inLongRun(test)('many processes open a busy store at once', async () => {
   await startWriting(writer);
   await Promise.all(Array.from({ length: 8 }, () => shared.openPeer()));
   const count = await stopWriting(writer);
-  assert.is(new Set(pages().map((page) => page?.token)).size, 1);
+  assert.is(new Set(pages().map((page) => page?.pageNumber)).size, 1);
   assert.is((await (await shared.open()).map('map')).get('n'), count);
 });
 

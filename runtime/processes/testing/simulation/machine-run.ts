@@ -73,9 +73,9 @@ export class MachineRun {
     machine.onPoint = (thread, point) => this.#atPoint(thread, point);
     // In some runs, a process may have another lock page, or a thread may fail to map its page.
     const [otherPage, privatePage] = [sometimes(0.4), sometimes(sometimes(0.1))];
-    machine.tokenFor = (token) => {
+    machine.pageNumberFor = (pageNumber) => {
       if (random.chance(privatePage)) return 0;
-      return token ?? (random.chance(otherPage) ? 2 : 1);
+      return pageNumber ?? (random.chance(otherPage) ? 2 : 1);
     };
     machine.onWait = () => {
       for (let steps = random.below(WAIT_STEPS_MAX); steps > 0; steps--) this.#step();

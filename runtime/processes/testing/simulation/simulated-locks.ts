@@ -8,7 +8,7 @@ import { PageLock } from '../../page-lock.ts';
 import type { WriteAccess } from '../../store-access.ts';
 
 /** The methods of a page that are points, both before and after the call. */
-const PAGE_POINTS = ['tryReserve', 'tryBeginWrite', 'endWrite', 'setClaim'];
+const PAGE_POINTS = ['tryReserve', 'tryBeginWrite', 'endWrite', 'setExemption'];
 
 /** What the locks need from a MachineThread, and from the SimulatedMachine. */
 interface Thread {
@@ -24,7 +24,7 @@ interface Machine {
 
 interface User {
   readonly thread: Thread;
-  readonly token: number;
+  readonly pageNumber: number;
   readonly id: number;
 }
 
@@ -42,13 +42,13 @@ export class SimulatedLocks {
     this.#machine = machine;
   }
 
-  /** Adds a thread to the users of the page with this token, or of a private page if the token is 0. */
-  accessOf(thread: Thread, store: StoreFile, token: number): WriteAccess {
+  /** Adds a thread to the users of the page with this number, or of a private page if the number is 0. */
+  accessOf(thread: Thread, store: StoreFile, pageNumber: number): WriteAccess {
     const machine = this.#machine;
-    const page = this.#pageFor(thread, token);
+    const page = this.#pageFor(thread, pageNumber);
     const parts = {
       page,
-      users: this.#addUser({ thread, token, id: page.nextId() }),
+      users: this.#addUser({ thread, pageNumber, id: page.nextId() }),
       systemLock: this.#systemLockOf(thread),
       store,
       now: () => machine.nowMs,
@@ -65,12 +65,12 @@ export class SimulatedLocks {
     };
   }
 
-  #pageFor(thread: Thread, token: number): LockPage {
+  #pageFor(thread: Thread, pageNumber: number): LockPage {
     const machine = this.#machine;
-    const buffer = this.#pages.get(token) ?? new ArrayBuffer(LOCK_PAGE_BYTES);
+    const buffer = this.#pages.get(pageNumber) ?? new ArrayBuffer(LOCK_PAGE_BYTES);
     const page = new LockPage(buffer);
-    if (token !== 0) this.#pages.set(token, buffer);
-    page.identify(token, 0);
+    if (pageNumber !== 0) this.#pages.set(pageNumber, buffer);
+    page.identify(pageNumber, 0);
     for (const name of PAGE_POINTS) {
       replace(page, name, (method) => (...values) => {
         machine.point(thread, name);
@@ -94,17 +94,19 @@ export class SimulatedLocks {
     return {
       id: own.id,
       isAlive: (id) => {
-        const isAlive = hasUser((user) => user.token === own.token && user.id === id);
+        const isAlive = hasUser((user) => user.pageNumber === own.pageNumber && user.id === id);
         if (!isAlive) this.#machine.recorder.mark('lock taken from a dead writer');
         return isAlive;
       },
-      isPageUsed: (token) => {
-        const isUsed = hasUser((user) => user.token === token);
-        if (isUsed) this.#machine.recorder.mark('waited for the claim of another page');
+      isPageUsed: (pageNumber) => {
+        const isUsed = hasUser((user) => user.pageNumber === pageNumber);
+        if (isUsed) this.#machine.recorder.mark('waited for the exemption of another page');
         return isUsed;
       },
       hasOtherPage: (countsPrivate) =>
-        hasUser(({ token }) => (token === 0 ? countsPrivate : token !== own.token)),
+        hasUser(({ pageNumber }) =>
+          pageNumber === 0 ? countsPrivate : pageNumber !== own.pageNumber,
+        ),
       leave: () => {},
     };
   }
@@ -131,7 +133,7 @@ export class SimulatedLocks {
     replace(lock, 'tryLock', (tryLock) => () => {
       if (!tryLock()) return false;
       assert(this.#writer?.isDead !== false, 'one thread has the write lock at a time');
-      if (this.#systemHolder !== thread) this.#machine.recorder.mark('locked under a claim');
+      if (this.#systemHolder !== thread) this.#machine.recorder.mark('locked under an exemption');
       this.#writer = thread;
       return true;
     });
@@ -139,10 +141,10 @@ export class SimulatedLocks {
       endWriting();
       return unlock();
     });
-    // A thread that gives the claim up writes nothing afterwards.
-    replace(page, 'setClaim', (setClaim) => (claim) => {
+    // A thread that ends its exemption writes nothing afterwards.
+    replace(page, 'setExemption', (setExemption) => (exemption) => {
       if (this.#systemHolder !== thread) endWriting();
-      return setClaim(claim);
+      return setExemption(exemption);
     });
     return lock;
   }

@@ -86,8 +86,8 @@ export class SimulatedMachine {
   onPoint: (thread: MachineThread, point: string) => void = () => {};
   /** Called while a joining process waits. It may run other threads. */
   onWait: () => void = () => {};
-  /** Returns the token of the lock page for a new process, or for a new thread of a process with `token`. */
-  tokenFor: (token?: number) => number = () => 1;
+  /** Chooses the lock page of a new process, or of a new thread in a process with this page. */
+  pageNumberFor: (pageNumber?: number) => number = () => 1;
   readonly locks = new SimulatedLocks(this);
   readonly #threads: MachineThread[] = [];
   #depth = 0;

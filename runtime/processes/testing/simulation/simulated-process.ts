@@ -75,14 +75,14 @@ export class SimulatedProcess {
   readonly #setup: ProcessSetup;
   readonly #buffers;
   readonly #actors = new Map<ActorId, { thread: MachineThread; receive(message: Message): void }>();
-  readonly #token: number;
+  readonly #pageNumber: number;
   #member: StoreMember | undefined;
   #ownerFlight: Flight | undefined;
 
   constructor(setup: ProcessSetup, name: string) {
     this.#setup = setup;
     this.name = name;
-    this.#token = setup.machine.tokenFor();
+    this.#pageNumber = setup.machine.pageNumberFor();
     ({ memory: this.memory, buffers: this.#buffers } = smallLog({
       ...setup.sizes,
       isShared: true,
@@ -107,7 +107,7 @@ export class SimulatedProcess {
     const parts = {
       store,
       memory,
-      writeLock: machine.locks.accessOf(owner, store, this.#token),
+      writeLock: machine.locks.accessOf(owner, store, this.#pageNumber),
       now: () => machine.nowMs,
     };
     const register = (threads: number, trimMark: number): number => {
@@ -268,11 +268,11 @@ export class SimulatedProcess {
     const { machine } = this.#setup;
     const isMaintainer = index === journalThread(this.memory.sizes);
     const thread = machine.newThread(`${this.name}.${isMaintainer ? 'maintainer' : index}`);
-    // Only a maintainer with the page of its process can end that page's claim.
-    const token = isMaintainer ? this.#token : machine.tokenFor(this.#token);
+    // Only a maintainer with the page of its process can end that page's exemption.
+    const pageNumber = isMaintainer ? this.#pageNumber : machine.pageNumberFor(this.#pageNumber);
     // A stand-in borrows the owner's files, through which it cannot grow the store.
     const access = {
-      ...this.#accessOf(thread, token),
+      ...this.#accessOf(thread, pageNumber),
       ...(role === 'stand-in' && { growTo: () => {} }),
     };
     const memory = new LogMemory(this.#buffers);
@@ -320,13 +320,13 @@ export class SimulatedProcess {
     });
   }
 
-  #accessOf(thread: MachineThread, token: number): StoreAccess {
+  #accessOf(thread: MachineThread, pageNumber: number): StoreAccess {
     const { machine, shape } = this.#setup;
     const file = machine.fileOf(thread);
     return {
       store: { file, shape },
       isCurrentFile: () => true,
-      ...machine.locks.accessOf(thread, { file, shape }, token),
+      ...machine.locks.accessOf(thread, { file, shape }, pageNumber),
       growTo: file.growTo,
       watch: () => undefined,
       processes: () => [],
