@@ -44,7 +44,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   {
     what: 'records have no checksum',
     file: 'runtime/store/batch',
-    edits: [['return (crc32(records) | 0) ===', 'return true || (crc32(records) | 0) ===']],
+    edits: [['return recordsChecksum(this.#words', 'return true || recordsChecksum(this.#words']],
     seenBy: [IMAGES, /nothing comes after the end|reads return the written data/, FEW],
   },
   {
@@ -192,7 +192,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     what: 'a segment is reused before its trim is durable',
     file: WRITER,
     edits: [
-      ['const hasEndMark =', 'this.segments.trimmedTo(head.trimMark);\n        const hasEndMark ='],
+      ['const whole =', 'this.segments.trimmedTo(head.trimMark);\n        const whole ='],
     ],
     seenBy: [IMAGES, /FAIL/, FEW],
   },
