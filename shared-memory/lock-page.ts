@@ -42,11 +42,11 @@ export function isWriting(word: number): boolean {
 }
 
 export class LockPage {
-  #words: Int32Array;
+  readonly #words: Int32Array;
 
   /** Without a buffer, the page is private to the calling thread, and its number is 0. */
   constructor(buffer: ArrayBufferLike = new ArrayBuffer(LOCK_PAGE_BYTES)) {
-    this.#words = new Int32Array(buffer);
+    this.#words = new Int32Array(buffer, 0, COUNTER + 1);
   }
 
   /** Call it BEFORE another thread can find the page. */
@@ -61,11 +61,6 @@ export class LockPage {
 
   get nonce(): number {
     return Atomics.load(this.#words, NONCE);
-  }
-
-  /** Continues with a private page. Call it BEFORE the memory is unmapped. */
-  detach(): void {
-    this.#words = new Int32Array(COUNTER + 1);
   }
 
   nextId(): number {

@@ -14,7 +14,7 @@ import { RESERVED_MS_MAX } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { BatchCursor } from '../store/batch-cursor.ts';
-import { FROZEN_MS, isFrozen, type ProcessRecord } from '../store/process-files.ts';
+import { FROZEN_MS, isFrozen, type ProcessRecord, pidsOf } from '../store/process-files.ts';
 import { BRIEF_MS, type PageLock } from './page-lock.ts';
 import type { StoreAccess } from './store-access.ts';
 import type { StoreWriter } from './store-writer.ts';
@@ -136,7 +136,8 @@ export class FileLock {
   }
 
   #tryReserve(ms: number): boolean {
-    if (ms <= BRIEF_MS || this.#lock.isAlone) return this.#lock.tryReserve(ms);
+    if (!this.#lock.tryReserve(ms)) return false;
+    if (ms <= BRIEF_MS || this.#lock.isAlone) return true;
     const { cursor, writer } = this.#file;
     return this.#file.tryWithLock(() => {
       writer.writeEndMark(Math.ceil(ms));
@@ -206,7 +207,13 @@ function isWriting(record: ProcessRecord): boolean {
 }
 
 /** The error for a writer that cannot get the lock. It names the processes that may be holding it. */
-export function blockedError(processes: readonly ProcessRecord[]): TangoError {
+export function blockedError(processes: readonly ProcessRecord[], isExcluded = false): TangoError {
+  if (isExcluded) {
+    const text =
+      'this process cannot share memory with the other processes, and they do not respond';
+    const remedy = 'resume or kill them, or run all processes as one user in one IPC namespace';
+    return new TangoError('ERR_TIMEOUT', `${text}: pid=${pidsOf(processes)}; ${remedy}`);
+  }
   const writing = processes.filter(isWriting);
   const suspects = writing.length > 0 ? writing : processes.filter(isFrozen);
   if (suspects.length === 0)

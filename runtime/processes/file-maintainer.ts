@@ -204,10 +204,14 @@ export class FileMaintainer implements Actor {
    * a process with another page can join even if all running processes are frozen.
    */
   #updateExemption(): void {
-    const { sequencer } = this.#client.memory;
+    const { memory, flight } = this.#client;
+    const { sequencer, threads } = memory;
     const isBusy = sequencer.tail() > this.#seenTail && sequencer.rejectReason() === 0;
+    const isWanted = isBusy && this.#lock.isAlone;
     this.#seenTail = sequencer.tail();
-    this.#client.outsideFlight(() => this.#lock.trySetExempt(isBusy && this.#lock.isAlone));
+    // A stand-in could not end the exemption while its owner blocks.
+    if (isWanted && threads.hasStandIn(flight.thread)) return;
+    this.#client.outsideFlight(() => this.#lock.trySetExempt(isWanted));
   }
 
   /** Applies the store's trims. Holds and pins of this process defer them, unless the log is too large. */

@@ -92,6 +92,25 @@ test('the lock is taken from a dead writer, but not from a stalled one', () => {
   assert.equal([...positions, appendIn(other)], [DECLINED, DECLINED, 1]);
 });
 
+test('attempts that give up at once still outwait a dead holder', () => {
+  const [setup, holder, other] = exemptPair();
+  assert.ok(fileOf(holder).pageLock.tryReserve(BRIEF_MS));
+  holder.kill();
+  assert.not(fileOf(other).tryWithLock(() => {}));
+  setup.machine.nowMs += BRIEF_MS + 1;
+  assert.ok(fileOf(other).tryWithLock(() => {}));
+});
+
+test('a process closes the store cleanly despite a long reservation', () => {
+  const setup = newSetup(4096);
+  const process = opened(setup);
+  const position = appendIn(process);
+  assert.ok(fileOf(process).pageLock.tryReserve(1000));
+  process.close();
+  process.kill();
+  assert.is(appendIn(opened(setup)), position + 1);
+});
+
 test('a thread that has lost its reservation does not write', () => {
   const [setup, slow, other] = exemptPair();
   const { pageLock } = fileOf(other);

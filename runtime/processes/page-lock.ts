@@ -58,6 +58,8 @@ export interface PageLockParts {
 export class PageLock {
   /** Whether the last tryLock() has found that nothing was written since this thread read to the end. */
   isUnchanged = false;
+  /** Whether the last attempt has failed because another page is exempt. */
+  isExcluded = false;
   readonly #parts: PageLockParts;
   readonly #page: LockPage;
   readonly #id: number;
@@ -123,14 +125,23 @@ export class PageLock {
     const isFree = word === FREE && (page.next() === 0 || page.next() === id);
     const mayTake = isFree || holderOf(word) === id || this.#mayTakeOver(word);
     if (!mayTake || !page.tryReserve(id, word, ms)) return false;
-    if (this.#waitingSinceMs !== undefined) this.#endWait();
+    if (this.#waitingSinceMs !== undefined) this.#leaveLine();
+    this.#waitsFor.word = FREE;
+    this.#waitsFor.counter = UNKNOWN;
     return true;
   }
 
-  /** Ends this thread's reservation, or its wait for one. */
+  /**
+   * Ends this thread's reservation, or gives up its place in line. What it has seen of the lock still counts.
+   */
   cancel(): void {
     this.#page.cancel(this.#id);
-    if (this.#waitingSinceMs !== undefined) this.#endWait();
+    if (this.#waitingSinceMs !== undefined) this.#leaveLine();
+  }
+
+  /** Ends the reservation of any thread. */
+  revoke(): void {
+    this.#page.cancel(holderOf(this.#page.lockWord()));
   }
 
   /** Whether the writer that the last attempt has met shows no progress. */
@@ -181,8 +192,12 @@ export class PageLock {
     }
   }
 
-  /** Calls `attempt` after short pauses, until it returns true. Returns false after a few milliseconds. */
+  /**
+   * Calls `attempt` after short pauses, until it returns true. Returns false after a few milliseconds, or at
+   * once if the writer has stalled already.
+   */
   retryBriefly(attempt: () => boolean): boolean {
+    if (this.isStalled) return false;
     const { now, nap } = this.#parts;
     const endMs = now() + BLOCK_MS_MAX;
     for (let napMs = NAP_MS; now() < endMs; napMs = Math.min(2 * napMs, TURN_MS / 2)) {
@@ -235,7 +250,8 @@ export class PageLock {
     if (now() < this.#admittedMs) return false;
     const pageNumber = new HeaderMarks(store.file, store.shape.id).load().get(Mark.EXEMPT_PAGE);
     const isOwn = pageNumber !== 0 && pageNumber === this.#page.pageNumber;
-    if (pageNumber !== 0 && !isOwn && users.isPageUsed(pageNumber)) return false;
+    this.isExcluded = pageNumber !== 0 && !isOwn && users.isPageUsed(pageNumber);
+    if (this.isExcluded) return false;
     // Renew the page's exemption. It was void if all other users died before this thread counted as one.
     if (isOwn || this.#page.exemption() === Exemption.HELD)
       this.#page.setExemption(Exemption.CHANGING);
@@ -257,10 +273,8 @@ export class PageLock {
     return ms >= TURN_MS && page.tryReplaceNext(page.next(), 0);
   }
 
-  #endWait(): void {
+  #leaveLine(): void {
     this.#waitingSinceMs = undefined;
-    this.#waitsFor.word = FREE;
-    this.#waitsFor.counter = UNKNOWN;
     this.#page.tryReplaceNext(this.#id, 0);
   }
 }

@@ -17,6 +17,7 @@ import { abortedError } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { monotonicMs, performance, setTimeout } from '../../shared-memory/real-time.ts';
+import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import { isDiskFullError } from '../log/disk-error.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
@@ -25,7 +26,7 @@ import { busyError } from '../store/directory-holder.ts';
 import { DiskStore, type Recovered } from '../store/disk-store.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { checkNotMoved } from '../store/moved-store.ts';
-import { hasUsers, type PageName } from '../store/page-users.ts';
+import { hasUsers } from '../store/page-users.ts';
 import { FROZEN_MS, ProcessFile, readProcesses } from '../store/process-files.ts';
 import { NO_JOINING } from '../store/process-roster.ts';
 import { directoryError, type StoreDirectory, waitForDirectory } from '../store/store-directory.ts';
@@ -33,7 +34,7 @@ import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
 import type { StoreLock } from '../store/store-lock.ts';
 import { hasByteRanges } from '../store/system-lock.ts';
 import { blockedError } from './file-lock.ts';
-import { createPage, type MappedPage, openPage, privatePage } from './page-mapping.ts';
+import { createPage, type MappedPage, openPage } from './page-mapping.ts';
 import { ProcessWatch, recordOf } from './process-watch.ts';
 import { type OpenWriteLock, openWriteLock, type SharedStoreLocation } from './store-access.ts';
 import { nextProcessNumber, StoreMember, setProcessNumber } from './store-member.ts';
@@ -53,8 +54,7 @@ export class SharedStore {
   /** The `signal` option of open(). It ends the wait in #join(). */
   #signal: AbortSignal | undefined;
   #writeLock: OpenWriteLock | undefined;
-  /** The lock page that #openWriteLock() has mapped. */
-  #page: PageName | undefined;
+  #page: MappedPage | undefined;
   /** Set once this process has begun to join. */
   #member: StoreMember | undefined;
 
@@ -152,6 +152,9 @@ export class SharedStore {
     this.location = undefined;
     const writeLock = this.#writeLock;
     [this.#member, this.#writeLock] = [undefined, undefined];
+    // An attached thread may hold the lock. The garbage collector then unmaps the page.
+    if (memory === undefined || !hasAttachedThreads(memory)) this.#page?.unmap();
+    this.#page = undefined;
     await Promise.allSettled([writeLock?.close(), this.#disk.close()]);
     return failure;
   }
@@ -204,22 +207,42 @@ export class SharedStore {
   }
 
   async #loadAsLater(memory: LogMemory, options: LogOptions): Promise<Recovered> {
-    const { roster, directoryId } = this.#lock;
-    await this.#openWriteLock();
+    let found = this.#findPage();
+    await this.#openWriteLock(found);
     // The write lock orders the rest, so other processes can open the store at the same time.
     await this.#directory.lock.releaseDirectory();
-    // Write the process record under the write lock, so that no segment above its trim mark is reused later.
-    const member = await this.#join(memory, (last) => {
-      // Write the record BEFORE entering, so that no process reads that of an earlier holder of the number.
-      const location = this.#writeFirstRecord(options, last);
-      if (!roster.tryEnter(location.process, directoryId)) return undefined;
-      // Check AFTER entering: a migration forbids joining, and THEN lists the processes.
-      if (roster.isAlive(NO_JOINING)) throw busyError({}, location.directory);
-      checkNotMoved(this.#directory.folder, location.directory);
-      this.location = location;
-      return location.process;
-    });
+    // A process that joins at the same time may have created a page too. The first to join keeps its page.
+    const hasNewPage = found === undefined && this.#page !== undefined;
+    const hasFoundPage = (): boolean => hasNewPage && found !== undefined;
+    const enter = (last: FoundBatch): number | undefined => this.#enter(options, last);
+    const enterOrFind = (last: FoundBatch): number | undefined => {
+      if (hasNewPage) found = this.#findPage();
+      return hasFoundPage() ? undefined : enter(last);
+    };
+    let member = await this.#join(memory, enterOrFind, hasFoundPage);
+    if (!member.hasJoined) {
+      await this.#writeLock?.close();
+      this.#writeLock = undefined;
+      await this.#openWriteLock(found);
+      member = await this.#join(memory, enter);
+    }
     return this.#disk.fill(memory, options, member.contents());
+  }
+
+  /**
+   * Enters the roster as a later process, and returns the process number, or undefined if the call has to be
+   * repeated. It needs the write lock, so that no segment above the record's trim mark is reused later.
+   */
+  #enter(options: LogOptions, last: FoundBatch): number | undefined {
+    const { roster, directoryId } = this.#lock;
+    // Write the record BEFORE entering, so that no process reads that of an earlier holder of the number.
+    const location = this.#writeFirstRecord(options, last);
+    if (!roster.tryEnter(location.process, directoryId)) return undefined;
+    // Check AFTER entering: a migration forbids joining, and THEN lists the processes.
+    if (roster.isAlive(NO_JOINING)) throw busyError({}, location.directory);
+    checkNotMoved(this.#directory.folder, location.directory);
+    this.location = location;
+    return location.process;
   }
 
   /** Chooses the first free process number after the one in `last`, and writes this process's record. */
@@ -237,7 +260,8 @@ export class SharedStore {
         file: identity,
         process,
         openedAt: Date.now(),
-        page: this.#page,
+        page: this.#page?.name,
+        pageBuffer: this.#page?.buffer,
       };
       let file: ProcessFile | undefined;
       try {
@@ -257,38 +281,46 @@ export class SharedStore {
     }
   }
 
-  async #openWriteLock(): Promise<OpenWriteLock> {
+  /** Opens the write lock once, with the page `found` or else with a new page. */
+  async #openWriteLock(found?: MappedPage): Promise<OpenWriteLock> {
     if (this.#writeLock !== undefined) return this.#writeLock;
     const { file, directoryId } = this.#lock;
-    const mapped = this.#mapPage();
-    const location = { directory: this.#directory.path, directoryId };
-    this.#page = mapped.name;
-    return (this.#writeLock = await openWriteLock(file, this.#store, location, mapped));
+    const isUsed = (number: number): boolean => hasUsers(file.fd, number, number + 1);
+    this.#page?.unmap();
+    this.#page = found ?? (hasByteRanges(file.fd) ? createPage(isUsed) : undefined);
+    const location = {
+      directory: this.#directory.path,
+      directoryId,
+      pageBuffer: this.#page?.buffer,
+    };
+    return (this.#writeLock = await openWriteLock(file, this.#store, location));
   }
 
-  /** Maps the lock page of another process, or else a new page. */
-  #mapPage(): MappedPage {
-    const { file, identity, roster } = this.#lock;
-    if (!hasByteRanges(file.fd)) return privatePage();
-    const store = { directory: this.#directory.path, file: identity };
-    for (const { page } of this.#isFirst ? [] : readProcesses(store, roster)) {
+  /** Maps the lock page of another process, if this thread can reach any. */
+  #findPage(): MappedPage | undefined {
+    const { identity, roster } = this.#lock;
+    for (const { page } of readProcesses(
+      { directory: this.#directory.path, file: identity },
+      roster,
+    )) {
       const mapped = page && openPage(page);
       if (mapped !== undefined) return mapped;
     }
-    return createPage((number) => hasUsers(file.fd, number, number + 1));
+    return undefined;
   }
 
-  /** Waits for the write lock, and joins the store. See StoreMember.tryJoin(). */
+  /** Waits for the write lock, and joins the store, unless `givesUp` first. See StoreMember.tryJoin(). */
   async #join(
     memory: LogMemory,
     numberOf: (last: FoundBatch) => number | undefined,
+    givesUp = (): boolean => false,
   ): Promise<StoreMember> {
     const { path: directory } = this.#directory;
     const { identity, roster } = this.#lock;
     const writeLock = await this.#openWriteLock();
     const member = new StoreMember({ store: this.#store, memory, writeLock, now: monotonicMs });
     this.#member = member;
-    const tryJoin = (): boolean => member.tryJoin(() => numberOf(member.cursor.last));
+    const tryJoin = (): boolean => member.tryJoin(() => numberOf(member.cursor.last)) || givesUp();
     if (tryJoin()) return member;
     let newest = member.cursor.last.threads;
     const leftMs = this.#calledMs + DEFAULT_TIMES.operationMs - performance.now();
@@ -297,7 +329,7 @@ export class SharedStore {
       // Keep waiting while other processes join, each of which holds the lock for a moment.
       const { threads } = member.cursor.last;
       if (threads === newest)
-        throw blockedError(readProcesses({ directory, file: identity }, roster));
+        throw blockedError(readProcesses({ directory, file: identity }, roster), member.isExcluded);
       newest = threads;
     }
   }
@@ -310,6 +342,13 @@ export class SharedStore {
     await retryFor(CLOSE_LOCK_MS, () => member.tryLeave(hasOtherProcesses));
     member.sync();
   }
+}
+
+/** The owner has the first index after the actor threads, and attached threads have the rest. */
+function hasAttachedThreads({ threads, sizes }: LogMemory): boolean {
+  for (let thread = sizes.actorThreads + 1; thread < threads.count; thread++)
+    if (threads.state(thread) === ThreadState.ALIVE) return true;
+  return false;
 }
 
 /** Calls `attempt` until it returns true. Resolves to false after `ms`, and rejects if `signal` aborts. */

@@ -3,6 +3,7 @@ import { fstatSync, watch, writeSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nap } from '../../shared-memory/idle.ts';
+import { LockPage } from '../../shared-memory/lock-page.ts';
 import { performance } from '../../shared-memory/real-time.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import { closedError } from '../log/open-state.ts';
@@ -29,7 +30,6 @@ import {
 import { readHeader } from '../store/store-shape.ts';
 import { unlockAndClose } from '../store/system-lock.ts';
 import { PageLock } from './page-lock.ts';
-import { type MappedPage, openPage, privatePage } from './page-mapping.ts';
 
 const ZEROS = new Uint8Array(16 * 1024);
 
@@ -44,6 +44,7 @@ export interface SharedStoreLocation extends StoreLocation {
   readonly spareDescriptor?: number;
   /** The lock page of this process, unless it cannot share one. */
   readonly page?: PageName | undefined;
+  readonly pageBuffer?: SharedArrayBuffer | undefined;
 }
 
 /** A thread's access to the write lock. */
@@ -104,8 +105,7 @@ export async function openStoreAccess(
     if (!(await lockShared(log)) || !roster.attach(location.process)) throw closedError();
     const file = diskFileOn(log.fd, directory);
     const store = { file, shape: readHeader(file, STORE_NAME).shape };
-    const mapped = (location.page && openPage(location.page)) ?? privatePage();
-    writeLock = await openWriteLock(log, store, location, mapped);
+    writeLock = await openWriteLock(log, store, location);
     const appender = mayGrow ? await opened(path, 'a') : undefined;
     return {
       store,
@@ -143,29 +143,25 @@ export async function openStoreAccess(
 
 export interface OpenWriteLock extends WriteAccess, Pick<SystemWriteLock, 'descriptor' | 'close'> {}
 
-/** Returns the write lock for a thread that has the store's file open as `log`. It takes over `mapped`. */
+/** Returns the write lock for a thread that has the store's file open as `log`. */
 export async function openWriteLock(
   log: FileHandle,
   store: StoreFile,
-  location: Pick<SharedStoreLocation, 'directory' | 'directoryId'>,
-  { page, unmap }: MappedPage,
+  location: Pick<SharedStoreLocation, 'directory' | 'directoryId' | 'pageBuffer'>,
 ): Promise<OpenWriteLock> {
-  let systemLock: SystemWriteLock | undefined;
+  const systemLock = await openSystemWriteLock(log, location);
   try {
-    const system = (systemLock = await openSystemWriteLock(log, location));
+    const page = new LockPage(location.pageBuffer);
     const users = await usePage(log, page, location.directory);
     const now = (): number => performance.now();
-    const newLock = () => new PageLock({ page, users, systemLock: system, store, now, nap });
+    const newLock = () => new PageLock({ page, users, systemLock, store, now, nap });
     const close = async (): Promise<void> => {
-      unmap();
       users.leave();
-      await system.close();
+      await systemLock.close();
     };
-    const { descriptor, addWriter, mayHaveWriters } = system;
-    return { newLock, descriptor, addWriter, mayHaveWriters, close };
+    return { ...systemLock, newLock, close };
   } catch (error) {
-    unmap();
-    await systemLock?.close();
+    await systemLock.close();
     throw error;
   }
 }

@@ -54,6 +54,11 @@ export class StoreMember {
     this.#writer = new StoreWriter({ store, cursor, memory, isCurrentFile: () => true, now });
   }
 
+  /** See PageLock.isExcluded. */
+  get isExcluded(): boolean {
+    return this.#lock.isExcluded;
+  }
+
   /** Writes the joining batch of an unrecorded process. Needs the write lock. Throws like a write. */
   static recordLate(parts: MemberParts): void {
     const { store, memory, writeLock } = parts;
@@ -139,6 +144,8 @@ export class StoreMember {
    */
   tryLeave(hasOtherProcesses: () => boolean): boolean {
     const { storeProgress } = this.#parts.memory;
+    // A reservation can outlast the wait of close().
+    this.#lock.revoke();
     // The remaining processes may be blocked. Their maintainers make the page exempt again if they write.
     this.#lock.trySetExempt(false);
     return this.#tryWithLock(() => {

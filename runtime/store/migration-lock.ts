@@ -1,7 +1,8 @@
 /**
- * Locks the directory of a store for a migration to etcd. A process needs that lock to open the store, with
- * or without `processes: true`, so no process can join during the migration. If the migration succeeds, or
- * its outcome is unknown, the marker file keeps processes out from then on (moved-store.ts).
+ * Locks the directory of a store for a migration to etcd. A first process needs that lock to open the store,
+ * and later ones are forbidden to join (StoreLock), so no process can open the store during the migration. If
+ * the migration succeeds, or its outcome is unknown, the marker file keeps processes out from then on
+ * (moved-store.ts).
  */
 import { TangoError } from '../../common/tango-error.ts';
 import { listProcesses, type ProcessRecord, pidsOf } from './process-files.ts';
@@ -16,7 +17,7 @@ import { directoryError, type StoreDirectory, waitForDirectory } from './store-d
 export async function lockOpenStore(path: string, own: number): Promise<StoreDirectory> {
   const directory = await waitForDirectory(path, ['join']);
   return releaseOnError(directory, async () => {
-    // Forbid joining BEFORE listing the processes, in case the lock file is deleted.
+    // Forbid joining BEFORE listing the processes, which do not take the file `lock`.
     await directory.lock.store?.forbidJoining();
     const others = listProcesses(path).filter(({ process }) => process !== own);
     if (others.length > 0) throw othersError(path, others);

@@ -1,6 +1,6 @@
 /**
- * The locks on a store's file. They alone decide which processes may use the store, and which thread may
- * write to it, so the result is the same through every link, and whatever happens to the other files.
+ * The locks on a store's file. They decide which processes may use the store, and which lock page or thread
+ * may write to it, so the result is the same through every link, and whatever happens to the other files.
  *
  *   the file as a whole   exclusive without `processes: true`, and while the first process reads the store;
  *                         otherwise shared, by every thread
@@ -9,6 +9,7 @@
  *   the writers' byte     the byte after that. Every process that has written its joining batch has a shared
  *                         lock on it (processes/store-member.ts). macOS has no such lock
  *   the roster            process-roster.ts
+ *   the users of pages    page-users.ts
  */
 import { fstatSync, statSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';

@@ -192,7 +192,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     what: 'a segment is reused before its trim is durable',
     file: WRITER,
     edits: [
-      ['const whole =', 'this.segments.trimmedTo(head.trimMark);\n        const whole ='],
+      ['const whole = {', 'this.segments.trimmedTo(head.trimMark);\n        const whole = {'],
     ],
     seenBy: [IMAGES, /FAIL/, FEW],
   },

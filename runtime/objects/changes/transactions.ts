@@ -233,7 +233,7 @@ export class Transactions {
     try {
       return this.#tryFirstAttempt(call);
     } finally {
-      this.#order.end(false);
+      this.#reservations?.end();
     }
   }
 

@@ -47,6 +47,10 @@ function systemCallsOf(action: () => void): number {
   }
 }
 
+function isSegmentListed(segment: number | undefined): boolean {
+  return new RegExp(`^ *0 +${segment} `, 'm').test(fs.readFileSync('/proc/sysvipc/shm', 'latin1'));
+}
+
 /** Makes the peer increment a key until stopWriting(), and resolves once it has begun. */
 async function startWriting(peer: Peer): Promise<void> {
   await peer.run(async ({ tango, saved }) => {
@@ -84,13 +88,24 @@ linuxTest('processes share one page, which is freed when they are killed', async
   const peers = [await shared.openPeer(), await shared.openPeer()];
   const [first, second] = pages();
   assert.equal(first, second);
-  const isListed = (): boolean =>
-    new RegExp(`^ *0 +${first?.segment} `, 'm').test(
-      fs.readFileSync('/proc/sysvipc/shm', 'latin1'),
-    );
-  assert.ok(isListed());
+  assert.ok(isSegmentListed(first?.segment));
   await Promise.all(peers.map((peer) => peer.kill()));
-  assert.not(isListed());
+  assert.not(isSegmentListed(first?.segment));
+});
+
+linuxTest('attached threads use the page of their process, which close() frees', async () => {
+  const tango = await shared.open(LATER);
+  const [{ segment } = { segment: -1 }] = pages();
+  const thread = await shared.add(Peer.inThread()).attach(tango.handle);
+  const map = await tango.map<string, number>('map');
+  const calls = (): void => void map.updateSync('n', increment);
+  await thread.run(async ({ tango }) => (await tango.map('map')).set('n', 0));
+  await until('a change without system calls', () => systemCallsOf(calls) === 0);
+  assert.ok(isSegmentListed(segment));
+  await thread.closeLog();
+  await thread.kill();
+  await tango.close();
+  assert.not(isSegmentListed(segment));
 });
 
 linuxTest('only the option `processes` loads the addon that maps the page', async () => {
@@ -105,11 +120,7 @@ linuxTest('only the option `processes` loads the addon that maps the page', asyn
 
 /** Each function returns a process that will not use the page of the running processes. */
 const OUTSIDERS: Record<string, (() => Promise<Peer>) | undefined> = {
-  'without the addon': async () => {
-    const peer = shared.add(Peer.inProcess());
-    await peer.run(() => void Object.defineProperty(process.versions, 'electron', { value: '1' }));
-    return peer;
-  },
+  'whose owner is a worker': async () => shared.add(Peer.inThread()),
   'in a container': hasContainers ? async () => shared.add(Peer.under(CONTAINER)) : undefined,
 };
 
@@ -155,6 +166,15 @@ for (const [kind, start] of Object.entries(OUTSIDERS)) {
     },
   );
 }
+
+inLongRun(linuxTest)('processes that cannot find the old page create one new page', async () => {
+  const frozen = await shared.openPeer();
+  await shared.stopOutsideWrite(frozen);
+  fs.rmSync(join(shared.directory, 'processes'), { recursive: true });
+  await Promise.all([shared.open(), shared.open(), shared.open()]);
+  const numbers = pages().flatMap((page) => page?.pageNumber ?? []);
+  assert.equal([numbers.length, new Set(numbers).size], [3, 1]);
+});
 
 test('a transaction function that never returns does not stop the other processes', async () => {
   const [tango, peer] = await shared.openBoth();

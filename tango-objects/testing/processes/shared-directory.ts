@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
-import { openPage, privatePage } from '../../../runtime/processes/page-mapping.ts';
+import { openPage } from '../../../runtime/processes/page-mapping.ts';
 import { openWriteLock } from '../../../runtime/processes/store-access.ts';
 import { diskFileOn } from '../../../runtime/store/disk-folder.ts';
 import { listProcesses } from '../../../runtime/store/process-files.ts';
@@ -81,14 +81,19 @@ export class SharedDirectory {
     const file = diskFileOn(log.fd, directory);
     const store = { file, shape: readHeader(file, STORE_NAME).shape };
     const name = listProcesses(directory).find(({ page }) => page !== undefined)?.page;
-    const location = { directory, directoryId: directoryIdOf(directory) };
-    const mapped = (name && openPage(name)) ?? privatePage();
-    const access = await openWriteLock(log, store, location, mapped);
+    const mapped = name && openPage(name);
+    const location = {
+      directory,
+      directoryId: directoryIdOf(directory),
+      pageBuffer: mapped?.buffer,
+    };
+    const access = await openWriteLock(log, store, location);
     const lock = access.newLock();
     try {
       await until('the write lock is free', () => lock.tryLock());
       await action().finally(() => lock.unlock());
     } finally {
+      mapped?.unmap();
       await access.close();
       await log.close();
     }

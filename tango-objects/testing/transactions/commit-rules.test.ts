@@ -277,6 +277,15 @@ rules('a change whose outcome is unknown is resolved by reading the log', async 
   assert.is(await codeOf(() => b.addSync(10)), 'ERR_TIMEOUT');
   writer.loseAppendReply(B, () => LOST(before));
   assert.is(await codeOf(() => b.addSync(100)), 'ERR_TIMEOUT', 'an entry of its own before');
+  // The reported position holds another thread's entry with the same number. The other thread's numbers
+  // start lower and rise faster, so one round has equal numbers.
+  const other = await tango.counter('other');
+  for (let round = 0; round < 20; round++) {
+    for (let i = 0; i < 3; i++) other.addSync();
+    const position = tango.log.tailSync() - 1;
+    writer.loseAppendReply(B, () => LOST(position));
+    assert.is(await codeOf(() => b.addSync(1)), 'ERR_TIMEOUT', `round=${round}`);
+  }
 });
 
 rules(

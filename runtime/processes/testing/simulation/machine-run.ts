@@ -71,12 +71,9 @@ export class MachineRun {
       failedSync: sometimes(sometimes(0.03)),
     };
     machine.onPoint = (thread, point) => this.#atPoint(thread, point);
-    // In some runs, a process may have another lock page, or a thread may fail to map its page.
-    const [otherPage, privatePage] = [sometimes(0.4), sometimes(sometimes(0.1))];
-    machine.pageNumberFor = (pageNumber) => {
-      if (random.chance(privatePage)) return 0;
-      return pageNumber ?? (random.chance(otherPage) ? 2 : 1);
-    };
+    // In some runs, a process may have another lock page, or none.
+    const pageNumbers = random.pick([[1], [1], [1, 1, 2], [1, 1, 2, 0]]);
+    machine.pageNumberFor = () => random.pick(pageNumbers);
     machine.onWait = () => {
       for (let steps = random.below(WAIT_STEPS_MAX); steps > 0; steps--) this.#step();
     };

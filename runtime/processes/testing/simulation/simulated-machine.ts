@@ -86,8 +86,8 @@ export class SimulatedMachine {
   onPoint: (thread: MachineThread, point: string) => void = () => {};
   /** Called while a joining process waits. It may run other threads. */
   onWait: () => void = () => {};
-  /** Chooses the lock page of a new process, or of a new thread in a process with this page. */
-  pageNumberFor: (pageNumber?: number) => number = () => 1;
+  /** Chooses the lock page of a new process. With 0, each of its threads has a private page. */
+  pageNumberFor: () => number = () => 1;
   readonly locks = new SimulatedLocks(this);
   readonly #threads: MachineThread[] = [];
   #depth = 0;

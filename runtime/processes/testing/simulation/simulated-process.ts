@@ -268,11 +268,9 @@ export class SimulatedProcess {
     const { machine } = this.#setup;
     const isMaintainer = index === journalThread(this.memory.sizes);
     const thread = machine.newThread(`${this.name}.${isMaintainer ? 'maintainer' : index}`);
-    // Only a maintainer with the page of its process can end that page's exemption.
-    const pageNumber = isMaintainer ? this.#pageNumber : machine.pageNumberFor(this.#pageNumber);
     // A stand-in borrows the owner's files, through which it cannot grow the store.
     const access = {
-      ...this.#accessOf(thread, pageNumber),
+      ...this.#accessOf(thread),
       ...(role === 'stand-in' && { growTo: () => {} }),
     };
     const memory = new LogMemory(this.#buffers);
@@ -320,13 +318,13 @@ export class SimulatedProcess {
     });
   }
 
-  #accessOf(thread: MachineThread, pageNumber: number): StoreAccess {
+  #accessOf(thread: MachineThread): StoreAccess {
     const { machine, shape } = this.#setup;
     const file = machine.fileOf(thread);
     return {
       store: { file, shape },
       isCurrentFile: () => true,
-      ...machine.locks.accessOf(thread, { file, shape }, pageNumber),
+      ...machine.locks.accessOf(thread, { file, shape }, this.#pageNumber),
       growTo: file.growTo,
       watch: () => undefined,
       processes: () => [],
