@@ -281,7 +281,7 @@ rules('a change whose outcome is unknown is resolved by reading the log', async 
   // start lower and rise faster, so one round has equal numbers.
   const other = await tango.counter('other');
   for (let round = 0; round < 20; round++) {
-    for (let i = 0; i < 3; i++) other.addSync();
+    for (let i = 0; i < 4; i++) other.addSync();
     const position = tango.log.tailSync() - 1;
     writer.loseAppendReply(B, () => LOST(position));
     assert.is(await codeOf(() => b.addSync(1)), 'ERR_TIMEOUT', `round=${round}`);
