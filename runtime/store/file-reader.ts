@@ -132,15 +132,19 @@ export class FileReader implements EntryFile {
       // Check AFTER the read: a segment is reused only once the trim mark has passed it.
       if (position < this.#memory.sequencer.trimMark()) return false;
       if (position < this.#recordedTrimMark) {
-        // This process's lease expired, so another process has trimmed the position and reused its segment.
-        const { sequencer } = this.#memory;
-        sequencer.raiseTrimMark(Math.min(this.#recordedTrimMark, sequencer.tail()));
+        this.#adoptTrimMark();
         return false;
       }
       if (listings === LISTINGS_MAX) throw this.#damaged(position);
       this.#list(true);
     }
     return true;
+  }
+
+  /** This process's lease has expired, so other processes have reused segments that it had retained. */
+  #adoptTrimMark(): void {
+    const { sequencer } = this.#memory;
+    sequencer.raiseTrimMark(Math.min(this.#recordedTrimMark, sequencer.tail()));
   }
 
   /**
@@ -253,9 +257,12 @@ export class FileReader implements EntryFile {
     if (position >= sharedFile.trimsEnd()) return false;
     const last = sharedFile.trimsBatch();
     if (last > this.#trimsBatch) {
-      for (let listings = 0; listings < LISTINGS_MAX && !this.#tryCollectTrims(last); listings++) {
-        this.#list(true);
-      }
+      let listings = 0;
+      for (; listings < LISTINGS_MAX && !this.#tryCollectTrims(last); listings++) this.#list(true);
+      // The segment with a trim may have been reused after this thread had loaded the trimmed entry.
+      const oldest = this.#segments[0]?.first ?? Number.POSITIVE_INFINITY;
+      if (listings === LISTINGS_MAX || oldest > this.#memory.sequencer.trimMark())
+        this.#adoptTrimMark();
       // Advance even if some batches are damaged, so that earlier entries stay readable.
       this.#trimsBatch = last;
     }

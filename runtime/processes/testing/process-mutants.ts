@@ -151,6 +151,12 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     seenBy: simulation(/there are no holes below the tail|only recovery writes junk/, 10),
   },
   {
+    what: 'a reader ignores that the segment with a trim has been reused',
+    file: 'runtime/store/file-reader',
+    edits: [['listings === LISTINGS_MAX || oldest >', 'false && oldest >']],
+    seenBy: [REGRESSIONS, /whose trim it can no longer find/],
+  },
+  {
     what: 'a stream reader trusts a pointer that another process has trimmed',
     file: 'runtime/log/stream-reader',
     edits: [['if (this.#isTrimmedElsewhere(position))', 'if (false)']],

@@ -138,6 +138,27 @@ regressions('a frozen process learns of the trim that has let the file shrink', 
   assert.is(reader.client.tail(), cursor.mark);
 });
 
+regressions('a frozen process does not read an entry whose trim it can no longer find', () => {
+  const setup = newSetup(512);
+  const [active, frozen] = [opened(setup), opened(setup)];
+  const [{ client, file }, reader] = [active.threads[1], frozen.threads[1]];
+  const position = appendIn(active);
+  reader.file.trySync();
+  reader.client.memory.sequencer.raiseWindowMark(position + 1);
+  assert.is.not(contentAt(reader.client, position)[0], TRIMMED);
+  client.run(file.trimOne(position), { done: () => {}, failed: () => assert.unreachable() });
+  reader.file.trySync();
+  frozen.isFrozen = true;
+  while (file.cursor.segmentIndex === 0) appendIn(active);
+  const trimMark = file.cursor.mark;
+  file.tryWithLock(() => file.writer.writeEmpty({ trimMark }));
+  active.memory.sequencer.raiseTrimMark(trimMark);
+  active.watch();
+  while (file.cursor.segmentIndex !== 0) appendIn(active);
+  while (file.cursor.segmentIndex === 0) appendIn(active);
+  assert.is(contentAt(reader.client, position)[0], TRIMMED);
+});
+
 regressions('a stream has the retained entries that a later process has never seen', () => {
   const setup = newSetup(4096);
   const append = ({ threads }: SimulatedProcess, ...streams: number[]): number =>
