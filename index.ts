@@ -34,6 +34,7 @@ export type { ObjectType } from './runtime/objects/base/object-type.ts';
 export type { ApplyContext } from './runtime/objects/base/player.ts';
 export { TangoObject } from './runtime/objects/base/tango-object.ts';
 export type { TransactOptions } from './runtime/objects/changes/transact-options.ts';
+export type { VacuumResult } from './runtime/objects/checkpoints/vacuum.ts';
 export type {
   Change,
   ChangePlace,
@@ -90,6 +91,7 @@ export {
 } from './tango-objects/lock/tango-lock.ts';
 export type {
   IndexRangeOptions,
+  KeyIterator,
   RangeIterator,
   RangeOptions,
 } from './tango-objects/map/key-range.ts';
@@ -98,6 +100,7 @@ export type {
   IndexDefinition,
   IndexFunction,
   IndexName,
+  IndexOptions,
   LogMapOptions,
   MapOptions,
   ValueCodec,

@@ -37,6 +37,10 @@ export const MessageType = {
   JOURNAL_TRIMMED: 35,
   JOURNAL_GROW: 36,
   JOURNAL_GROWN: 37,
+  JOURNAL_SPLIT: 38,
+  JOURNAL_SPLIT_DONE: 39,
+  JOURNAL_ERASE: 40,
+  JOURNAL_ERASED: 41,
   GATEWAY_APPEND: 48,
   GATEWAY_APPENDED: 49,
   GATEWAY_TRIM: 50,
@@ -45,6 +49,9 @@ export const MessageType = {
   GATEWAY_SYNCED: 53,
 } as const;
 export type MessageType = (typeof MessageType)[keyof typeof MessageType];
+
+/** The outcomes of JOURNAL_ERASE if positions below its own are still in use, and if a segment is damaged. */
+export const [STILL_IN_USE, DAMAGED] = [1, 2];
 
 export type RequestHead = Pick<
   Message,

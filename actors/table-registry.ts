@@ -21,6 +21,8 @@ export interface TableId {
   /** The position of the table's first part. */
   readonly position: number;
   readonly bytes: number;
+  /** Identifies other memory that is released together with the table, such as an index on it. */
+  readonly name?: string;
 }
 
 export interface Table {
@@ -88,13 +90,15 @@ export class TableRequest {
 
 /** The tables that the owner has allocated before the registries were started. */
 export class OwnTables {
-  /** The tables by position. They are released together with the owner's views. */
-  readonly #tables = new Map<number, { id: TableId; buffer: WeakRef<SharedArrayBuffer> }>();
+  /** The tables by keyOf(). They are released together with the owner's views. */
+  readonly #tables = new Map<string, { id: TableId; buffer: WeakRef<SharedArrayBuffer> }>();
 
-  /** Returns the table's memory. Throws if it has to be allocated, and that fails. */
-  bufferOf(id: TableId): SharedArrayBuffer {
-    const buffer = this.#tables.get(id.position)?.buffer.deref() ?? allocateTable(id.bytes);
-    this.#tables.set(id.position, { id, buffer: new WeakRef(buffer) });
+  /** Returns the table's memory. Calls `allocate` if there is none yet. */
+  bufferOf(id: TableId, allocate: (bytes: number) => SharedArrayBuffer): SharedArrayBuffer {
+    for (const [key, { id: other }] of this.#tables)
+      if (other.object === id.object && other.position < id.position) this.#tables.delete(key);
+    const buffer = this.#tables.get(keyOf(id))?.buffer.deref() ?? allocate(id.bytes);
+    this.#tables.set(keyOf(id), { id, buffer: new WeakRef(buffer) });
     return buffer;
   }
 
@@ -116,8 +120,8 @@ class TableRegistry {
   readonly #memory: LogMemory;
   readonly #channel: BroadcastChannel;
   readonly #isStandby: boolean;
-  /** The tables by position, and the position of each object's newest table. */
-  readonly #tables = new Map<number, Registered>();
+  /** The tables by keyOf(), and the position of each object's newest table. */
+  readonly #tables = new Map<string, Registered>();
   readonly #newest = new Map<number, number>();
   #isSweeping = false;
   /** The requests that wait for the other registry's tables. Undefined once those have arrived. */
@@ -136,7 +140,7 @@ class TableRegistry {
   #receive(message: RegistryMessage): void {
     if (message.kind === 'request') return this.#serve(message);
     if ('buffer' in message) {
-      const isKnown = this.#tables.has(message.id.position);
+      const isKnown = this.#tables.has(keyOf(message.id));
       if (!isKnown || message.kind === 'chosen') this.#add(message.id, message.buffer);
       return;
     }
@@ -155,8 +159,7 @@ class TableRegistry {
     const mayAllocate = this.#isStandby
       ? repeats > 0
       : this.#deferred === undefined || repeats >= REPEATS_WITHOUT_STANDBY;
-    const table =
-      this.#tables.get(id.position) ?? (mayAllocate ? this.#tryAllocate(id) : undefined);
+    const table = this.#tables.get(keyOf(id)) ?? (mayAllocate ? this.#tryAllocate(id) : undefined);
     if (table !== undefined) post(replyTo, table.buffer);
     else this.#deferred?.push(request);
   }
@@ -182,7 +185,7 @@ class TableRegistry {
   #add(id: TableId, buffer: SharedArrayBuffer): Registered {
     const table = { id, buffer, sinceMs: performance.now() };
     const previous = this.#newest.get(id.object) ?? -1;
-    this.#tables.set(id.position, table);
+    this.#tables.set(keyOf(id), table);
     if (id.position > previous) {
       this.#newest.set(id.object, id.position);
       noteSharedGarbage(this.#remove(previous));
@@ -206,12 +209,20 @@ class TableRegistry {
     noteSharedGarbage(bytes);
   }
 
-  /** Returns the size of the removed table, or 0 if there is none at `position`. */
+  /** Removes the table at `position` and all that belongs to it. Returns their size. */
   #remove(position: number): number {
-    const bytes = this.#tables.get(position)?.id.bytes ?? 0;
-    this.#tables.delete(position);
+    let bytes = 0;
+    for (const [key, { id }] of this.#tables) {
+      if (id.position !== position) continue;
+      bytes += id.bytes;
+      this.#tables.delete(key);
+    }
     return bytes;
   }
+}
+
+function keyOf({ position, name = '' }: TableId): string {
+  return `${position} ${name}`;
 }
 
 /** Sends one message, and closes the channel at once so that it receives none. */

@@ -18,6 +18,7 @@ import type {
   AsyncBodyRefused,
   TransactOptions,
 } from './objects/changes/transact-options.ts';
+import type { VacuumResult } from './objects/checkpoints/vacuum.ts';
 import { type Change, type ChangesOptions, readChanges } from './objects/history/change-feed.ts';
 import { type ObjectsAt, Snapshot } from './objects/history/history.ts';
 import type { CallSteps } from './objects/playback/call-steps.ts';
@@ -334,6 +335,20 @@ export class Tango implements AsyncDisposable {
     return timeSliced(this.#views.forget(position));
   }
 
+  /**
+   * Shrinks a store to its data, and leaves no deleted or overwritten value in its file. It removes all
+   * history, even what feeds and snapshots need. See docs/operations/store-tools.md#vacuum.
+   *
+   * @throws `ERR_UNSUPPORTED` if the log has entries from `log.append`, which would be lost.
+   * @throws `ERR_TIMEOUT` if a transaction, a backup or another process keeps the old entries in use.
+   * @throws `ERR_LOG_FULL` or `ERR_DISK_FULL` if there is no space for a checkpoint.
+   * @throws `ERR_CLOSED` if the log is closed.
+   */
+  vacuum(): Promise<VacuumResult> {
+    if (hasOptions(arguments, 0)) return rejectSurplus('vacuum', arguments, 0);
+    return timeSliced(this.settled().then(() => this.#views.vacuum()));
+  }
+
   /** @internal Resolves once every earlier call has taken effect or failed, awaited or not. */
   async settled(): Promise<void> {
     const { calls } = this.#views;
@@ -606,7 +621,8 @@ export class Tango implements AsyncDisposable {
    * threads of this process. It is safe to call `close()` more than once.
    *
    * New operations fail with `ERR_CLOSED`, and operations in progress get up to 5 seconds to complete. After
-   * that they fail with `ERR_CLOSED`, although their changes may be in the log. The call also waits until
+   * that they fail with `ERR_CLOSED`, although their changes may be in the log. On disk, a checkpoint in
+   * progress is completed, and a store with large maps may get a final one. The call also waits until
    * changes made with `durability: 'later'` are on disk, however long that takes. The thread that opened the
    * log waits for the changes of all threads. An attached thread waits for its own changes, unless the whole
    * log is already closing.
@@ -649,7 +665,14 @@ export class Tango implements AsyncDisposable {
     const isBackendReady = () => owner?.backend.isReadyToClose() ?? true;
     const isDone = () =>
       !this.#views.calls.isPending && this.#multiStepCalls === 0 && isBackendReady();
-    if (!this.#hasLogEnded) await link.drained(DRAIN_MS_MAX, isDone);
+    while (!this.#hasLogEnded) {
+      const beats = memory.views.checkpointBeats();
+      if (await link.drained(DRAIN_MS_MAX, isDone)) break;
+      // Do not cut off a store's checkpoint that is making progress: its parts would only fill the file.
+      const isStore = memory.capabilities.hasDurableMark && memory.sequencer.rejectReason() === 0;
+      const isAwaited = owner !== undefined || this.#views.compaction.isRunning;
+      if (!isStore || !isAwaited || beats === memory.views.checkpointBeats()) break;
+    }
     if (!this.#hasLogEnded) await owner?.backend.afterDrain(link);
     const lost = owner === undefined ? await backendClient.beforeDetach(link) : undefined;
     this.#leave();

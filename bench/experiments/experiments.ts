@@ -21,6 +21,7 @@ import { experiment as elements } from './objects/elements.bench.ts';
 import { experiment as expiry } from './objects/expiry.bench.ts';
 import { experiment as growth } from './objects/growth.bench.ts';
 import { experiment as largeMaps } from './objects/large-maps.bench.ts';
+import { experiment as largeObjects } from './objects/large-objects.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
 import { experiment as redis } from './objects/redis.bench.ts';
 import { experiment as size } from './objects/size.bench.ts';
@@ -63,6 +64,7 @@ export const experiments: readonly Experiment[] = [
   object.plainLoops,
   size,
   largeMaps,
+  largeObjects,
   namespace,
   ledgers,
   pool,

@@ -18,6 +18,7 @@ interface Statement {
   raw(): Statement;
   get<T>(...parameters: unknown[]): T;
   all(...parameters: unknown[]): unknown[];
+  iterate<T>(): Iterable<T>;
   run(...parameters: unknown[]): { readonly changes: number };
 }
 

@@ -1,7 +1,6 @@
 /** Creates a store from an export, atomically (docs/operations/store-tools.md). */
 import { rmdirSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { TextDecoder } from 'node:util';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -27,7 +26,8 @@ import { ExportMarks, isMark } from '../../tango-objects/export/export-marks.ts'
 import { InvalidJsonError, parseLine } from '../../tango-objects/export/json-lines.ts';
 import { findWrongUnit } from '../../tango-objects/export/time-units.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
-import { peek, unzipped } from './export-source.ts';
+import { unzipped } from './export-source.ts';
+import { textLines } from './text-lines.ts';
 
 /** The subfolder in which the store is built. If an import is killed, the next import removes the folder. */
 const UNFINISHED = 'import.unfinished';
@@ -152,10 +152,10 @@ async function writeObjects(
   source: AsyncIterable<Uint8Array>,
   { logBytes: chosen, isPartial = false, signal, report }: ImportOptions,
 ): Promise<Imported & { readonly neededLogBytes: number | undefined }> {
-  const lines = readLines(source, isPartial);
-  const first = await lines.next();
+  const chunks = readLines(source, isPartial);
+  const first = await chunks.next();
   if (first.done) throw new TangoError('ERR_INVALID_ARGUMENT', 'there are no lines to import');
-  const { number, fields } = first.value;
+  const [{ number, fields }] = first.value;
   // The marks are an export's first and last lines. The first line holds the sizes of the exported log.
   const marks = new ExportMarks();
   const sizes = isMark(fields) ? withLineNumber(number, () => marks.read(fields)) : undefined;
@@ -170,13 +170,16 @@ async function writeObjects(
   if (mayExceed) usage.setLimit(Number.POSITIVE_INFINITY);
   const objects = new NewObjects(tango, marks);
   const describe = (): string => `imported ${count(objects.lines, 'line')}`;
-  if (sizes === undefined) await objects.importLine(first.value);
-  for await (const line of lines) {
-    if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');
-    if (isMark(line.fields)) withLineNumber(line.number, () => marks.read(line.fields));
-    else await objects.importLine(line);
+  const importLines = async (lines: readonly ReadLine[]): Promise<void> => {
+    for (const line of lines) {
+      if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');
+      if (isMark(line.fields)) withLineNumber(line.number, () => marks.read(line.fields));
+      else if (!objects.tryImport(line)) await objects.importLine(line);
+    }
     report?.(describe);
-  }
+  };
+  await importLines(first.value.slice(sizes === undefined ? 0 : 1));
+  for await (const lines of chunks) await importLines(lines);
   const notes = marks.check(objects.lines, isPartial);
   notes.push(...(await objects.end(isPartial)));
   report?.(() => `${describe()}, writing a checkpoint`);
@@ -210,21 +213,28 @@ interface ReadLine {
   readonly fields: Fields;
 }
 
-/** Parses the input lines. With `isPartial`, a truncated last line is skipped. */
+/** Parses the input lines, and yields one or more at a time. With `isPartial`, skips a truncated last line. */
 async function* readLines(
   source: AsyncIterable<Uint8Array>,
   isPartial: boolean,
-): AsyncGenerator<ReadLine> {
+): AsyncGenerator<ReadLine[]> {
   // Invalid JSON is reported only when another line follows, because the last line may merely be truncated.
   let pendingError: TangoError | undefined;
-  for await (const { number, text } of textLines(unzipped(source, isPartial), lineError)) {
-    if (pendingError !== undefined) throw pendingError;
-    try {
-      yield { number, length: text.length, fields: parseLine(text) };
-    } catch (error) {
-      pendingError = lineError(number, error as Error);
-      if (!(error instanceof InvalidJsonError)) throw pendingError;
+  for await (const texts of textLines(unzipped(source, isPartial), lineError)) {
+    const lines: ReadLine[] = [];
+    let isFinal = false;
+    for (const { number, text } of texts) {
+      isFinal ||= pendingError !== undefined;
+      if (isFinal) break;
+      try {
+        lines.push({ number, length: text.length, fields: parseLine(text) });
+      } catch (error) {
+        pendingError = lineError(number, error as Error);
+        isFinal = !(error instanceof InvalidJsonError);
+      }
     }
+    if (lines.length > 0) yield lines;
+    if (isFinal) throw pendingError;
   }
   if (pendingError === undefined || isPartial) return;
   const text = 'this is the last line: if the export is truncated';
@@ -248,6 +258,8 @@ class NewObjects {
   readonly #started = new Map<string, StartedObject>();
   #pending: Promise<unknown>[] = [];
   #pendingLength = 0;
+  /** The first line whose change has failed. */
+  #failure: { readonly line: number; readonly error: unknown } | undefined;
   /** The number of map entries and finished jobs skipped because they had expired. */
   #expired = 0;
   /**
@@ -267,27 +279,37 @@ class NewObjects {
     return this.#started.size - Number(this.#started.has(UPGRADES_NAME));
   }
 
-  /** Imports one line. Waits if too many changes are in flight. */
-  async importLine({ number: line, length, fields: all }: ReadLine): Promise<void> {
+  /** Imports one line. Returns false, and does nothing, if the line needs importLine(). */
+  tryImport({ number: line, length, fields: all }: ReadLine): boolean {
     const { object: name, class: className, ...fields } = all;
-    const rejectLine = (error: Error) => Promise.reject(lineError(line, error));
-    const started = await this.#objectOf(line, name, className, fields).catch(rejectLine);
+    const started = this.#started.get(name as string);
+    const isFull = this.#pending.length >= PENDING_MAX || this.#pendingLength >= PENDING_LENGTH_MAX;
+    if (started === undefined || started.className !== className || isFull) return false;
     started.line = line;
     this.lines++;
-    if (Object.keys(fields).length === 0) return;
-    const importLine = async (): Promise<unknown> => {
+    if (Object.keys(fields).length === 0) return true;
+    const onError = (error: unknown): void => {
+      if (line < (this.#failure?.line ?? Infinity)) this.#failure = { line, error };
+    };
+    try {
       this.#checkUnits(line, fields);
       const result = started.object.importLine(fields, Date.now());
       if (result === EXPIRED) this.#expired++;
-      return result;
-    };
-    const change = importLine().catch(rejectLine);
-    // Prevents an unhandled rejection until #settled() awaits the promise.
-    change.catch(() => {});
-    this.#pending.push(change);
+      this.#pending.push(Promise.resolve(result).catch(onError));
+    } catch (error) {
+      onError(error);
+    }
     this.#pendingLength += length;
-    const isFull = this.#pending.length >= PENDING_MAX || this.#pendingLength >= PENDING_LENGTH_MAX;
-    if (isFull) await this.#settled();
+    return true;
+  }
+
+  /** Like tryImport(), but first waits for the changes in flight, or creates the line's object. */
+  async importLine(read: ReadLine): Promise<void> {
+    const { object: name, class: className, ...fields } = read.fields;
+    await this.#start(read.number, name, className, fields).catch((error) => {
+      throw lineError(read.number, error);
+    });
+    while (!this.tryImport(read)) await this.#settled();
   }
 
   /**
@@ -335,28 +357,22 @@ class NewObjects {
     const pending = this.#pending;
     this.#pending = [];
     this.#pendingLength = 0;
-    // Await in order, so that the first invalid line is the one reported.
-    for (const change of pending) await change;
+    await Promise.all(pending);
+    if (this.#failure !== undefined)
+      throw lineError(this.#failure.line, this.#failure.error as Error);
   }
 
-  async #objectOf(
-    line: number,
-    name: unknown,
-    type: unknown,
-    fields: Fields,
-  ): Promise<StartedObject> {
+  async #start(line: number, name: unknown, type: unknown, fields: Fields): Promise<void> {
     if (typeof name !== 'string' || typeof type !== 'string') {
       throw new LineError('"object" and "class" are required, and must be strings');
     }
     const known = this.#started.get(name);
-    if (known?.className === type) return known;
+    if (known?.className === type) return;
     if (known !== undefined) {
       throw new LineError(`${show(name)} has class ${show(known.className)} in earlier lines`);
     }
     const object = await classOfLine(type, fields).beginImport(this.#tango, name);
-    const started = { className: type, object, line };
-    this.#started.set(name, started);
-    return started;
+    this.#started.set(name, { className: type, object, line });
   }
 }
 
@@ -374,94 +390,4 @@ function withLineNumber<T>(line: number, read: () => T): T {
 function lineError(line: number, cause: Error): TangoError {
   const code = cause instanceof TangoError ? cause.code : 'ERR_INVALID_ARGUMENT';
   return new TangoError(code, `line ${line}: ${cause.message}`, { cause });
-}
-
-// Splits a byte stream into lines of text. It accepts UTF-8, and the UTF-16 that some editors and
-// spreadsheets write, with or without a byte-order mark and with any line endings. Only one line is in
-// memory at a time, unless the lines end in a carriage return without a line feed.
-
-export interface TextLine {
-  /** The line number, starting at 1. */
-  readonly number: number;
-  /** The trimmed line, which is never empty. */
-  readonly text: string;
-}
-
-const LINE_FEED = 0x0a;
-/** The most bytes that are decoded in one call. */
-const SLICE_BYTES = 16 * 1024 * 1024;
-
-/** Yields the non-empty lines. `makeError` creates the error for a line that cannot be decoded. */
-export async function* textLines(
-  source: AsyncIterable<Uint8Array>,
-  makeError: (line: number, cause: LineError) => Error,
-): AsyncGenerator<TextLine> {
-  let number = 0;
-  try {
-    for await (const { bytes, isEnded } of splitLines(toUtf8(source))) {
-      // A line without a terminator may be truncated, so ignore a partial character at its end.
-      const whole = decode(new TextDecoder('utf-8', DECODER_OPTIONS), bytes, !isEnded);
-      // JSON values cannot contain a raw carriage return, so a lone one is a line ending.
-      for (const line of whole.replace(/\r$/, '').split('\r')) {
-        number++;
-        const text = line.trim();
-        if (text !== '') yield { number, text };
-      }
-    }
-  } catch (error) {
-    throw error instanceof LineError ? makeError(number + 1, error) : error;
-  }
-}
-
-/** These decoder options preserve a byte-order mark, which trim() then removes as white space. */
-const DECODER_OPTIONS = { fatal: true, ignoreBOM: true };
-
-/**
- * Converts UTF-16 input to UTF-8. UTF-16 without a byte-order mark is detected by its first character: JSON
- * starts with ASCII, so one of the first two bytes is 0.
- */
-async function* toUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const { first, all } = await peek(source, 2);
-  const [byte0, byte1] = first;
-  const isLittleEndian = (byte0 === 0xff && byte1 === 0xfe) || (byte0 !== 0 && byte1 === 0);
-  const isBigEndian = (byte0 === 0xfe && byte1 === 0xff) || (byte0 === 0 && byte1 !== 0);
-  if (!isLittleEndian && !isBigEndian) return yield* all;
-  const decoder = new TextDecoder(isLittleEndian ? 'utf-16le' : 'utf-16be', DECODER_OPTIONS);
-  for await (const piece of all) yield Buffer.from(decode(decoder, piece, true));
-}
-
-function decode(decoder: TextDecoder, bytes: Uint8Array, stream: boolean): string {
-  try {
-    if (bytes.length <= SLICE_BYTES) return decoder.decode(bytes, { stream });
-    // Decode in slices: Node rejects more bytes than the maximum string length, even if the result would
-    // fit.
-    const head = decoder.decode(bytes.subarray(0, SLICE_BYTES), { stream: true });
-    return head + decode(decoder, bytes.subarray(SLICE_BYTES), stream);
-  } catch (error) {
-    if (error instanceof LineError) throw error;
-    if (error instanceof RangeError) throw new LineError('the line is too long for a string');
-    const encoding = decoder.encoding.toUpperCase();
-    throw new LineError(`the line is not valid ${encoding}: save the file as UTF-8`);
-  }
-}
-
-interface BytesOfLine {
-  readonly bytes: Uint8Array;
-  /** Whether the line ends with a line feed. */
-  readonly isEnded: boolean;
-}
-
-async function* splitLines(source: AsyncIterable<Uint8Array>): AsyncGenerator<BytesOfLine> {
-  let parts: Uint8Array[] = [];
-  for await (const piece of source) {
-    let from = 0;
-    for (let end = piece.indexOf(LINE_FEED); end >= 0; end = piece.indexOf(LINE_FEED, from)) {
-      parts.push(piece.subarray(from, end));
-      yield { bytes: parts.length === 1 ? parts[0] : Buffer.concat(parts), isEnded: true };
-      parts = [];
-      from = end + 1;
-    }
-    if (from < piece.length) parts.push(piece.subarray(from));
-  }
-  if (parts.length > 0) yield { bytes: Buffer.concat(parts), isEnded: false };
 }

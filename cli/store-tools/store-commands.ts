@@ -1,9 +1,10 @@
 /** The commands for stores on disk, such as `tangolog inspect`: options, output and exit codes. */
 import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
+import { show } from '../../common/arguments.ts';
 import { interruptible, SIGNALS } from '../../common/interrupts.ts';
 import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
-import { count } from '../../common/text/numbers.ts';
+import { count, humanise } from '../../common/text/numbers.ts';
 import { bytesOption, UsageError } from '../../common/text/option-values.ts';
 import { type ReportProgress, withProgress } from '../../common/text/progress.ts';
 import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
@@ -24,6 +25,10 @@ history by itself. Piped input is evaluated line by line, up to the first error:
 const RECOVER_HELP = `
 The damaged store is never modified. The new store appears once it is verified.
 Exit: 0 nothing is missing, 1 data is or may be missing, or failure, 2 usage error.`;
+const VACUUM_HELP = `
+The store may be open in processes that use processes: true. Feeds and snapshots
+that need the history fail with ERR_TRIMMED. See docs/operations/store-tools.md.
+Exit: 0 success, 1 deleted values remain, or failure, 2 usage error.`;
 const EXIT_HELP = 'Exit: 0 success, 1 failure, 2 usage error.';
 
 /** The remedies that a command appends to its error messages. */
@@ -32,6 +37,7 @@ type Remedies = Partial<Record<TangoErrorCode, string>>;
 const SHELL_REMEDIES: Remedies = {
   ERR_LOCKED: 'or run the shell on a copy made with tangolog backup',
 };
+const VACUUM_REMEDIES: Remedies = { ERR_LOCKED: 'or call tango.vacuum() in that process' };
 const IMPORT_REMEDIES: Remedies = { ERR_LOG_FULL: 'import with a larger --log-bytes' };
 
 export function storeCommands(onExit: (code: number) => void): Command[] {
@@ -42,6 +48,7 @@ export function storeCommands(onExit: (code: number) => void): Command[] {
     recoverCommand(onExit),
     exportCommand(onExit),
     importCommand(),
+    vacuumCommand(onExit),
     shellCommand(onExit),
   ];
 }
@@ -242,6 +249,32 @@ function importCommand(): Command {
           print(`imported ${count(objects, 'object')} into ${directory}`);
         }).finally(() => source.destroy());
       }, IMPORT_REMEDIES),
+    );
+}
+
+function vacuumCommand(onExit: (code: number) => void): Command {
+  return new Command('vacuum')
+    .summary('shrink a store and erase deleted values')
+    .description('shrinks a store on disk to its data, and removes its history and deleted values')
+    .argument('<dir>', DIRECTORY_HELP, directoryOf)
+    .addHelpText('after', VACUUM_HELP)
+    .action((directory: string) =>
+      withErrorCode(async () => {
+        const { vacuumStore } = await import('./vacuum-store.ts');
+        const { bytesBefore, bytes, skipped } = await withProgress('vacuuming the store', () =>
+          vacuumStore(directory),
+        );
+        print(
+          `vacuumed ${directory} from ${humanise(bytesBefore, 'bytes')} to ${humanise(bytes, 'bytes')}`,
+        );
+        if (skipped.length === 0) return;
+        const text = 'objects of custom classes still contain their old values';
+        const remedy = 'open them in the application, and call tango.vacuum() there';
+        console.error(
+          `ERR_UNSUPPORTED: ${text}: ${skipped.map((name) => show(name)).join(', ')}; ${remedy}`,
+        );
+        onExit(1);
+      }, VACUUM_REMEDIES),
     );
 }
 

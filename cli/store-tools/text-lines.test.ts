@@ -1,7 +1,7 @@
 /** Tests splitting lines with common encodings and line endings, for any chunk size. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type TextLine, textLines } from './import-store.ts';
+import { type TextLine, textLines } from './text-lines.ts';
 
 const lines = suite('text-lines');
 
@@ -12,7 +12,7 @@ async function* pieces(bytes: Uint8Array, size: number): AsyncGenerator<Uint8Arr
 async function read(bytes: Uint8Array, size = bytes.length): Promise<TextLine[]> {
   const found: TextLine[] = [];
   const wrong = (line: number, cause: Error): Error => new Error(`line ${line}: ${cause.message}`);
-  for await (const line of textLines(pieces(bytes, size), wrong)) found.push(line);
+  for await (const chunk of textLines(pieces(bytes, size), wrong)) found.push(...chunk);
   return found;
 }
 

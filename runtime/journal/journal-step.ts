@@ -13,7 +13,7 @@ import type { FileCheck } from '../store/disk-folder.ts';
 import { HeaderMarks } from '../store/header-marks.ts';
 import type { LogBatches } from '../store/log-batches.ts';
 import { type SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
-import { shrinkStep } from '../store/shrinking.ts';
+import { type FileStep, shrinkStep } from '../store/shrinking.ts';
 
 /** The minimum interval between two writes of the file's durable mark. Each adds a block to the next sync. */
 const MARK_MS = 50;
@@ -121,8 +121,13 @@ export class JournalStep {
 
   /** Runs one step of shrinking the file and returns true if it was the last. Throws like write(). */
   shrink(isClosed = false): boolean {
+    return this.rearrange(shrinkStep, isClosed);
+  }
+
+  /** Runs `step` on the file. Throws like write(). */
+  rearrange<T>(step: FileStep<T>, isClosed = false): T {
     const client = this.#client;
-    return shrinkStep(this.writer, {
+    return step(this.writer, {
       writeEmpty: (beginsSegment) => {
         this.batches.collect(this.writer, this.writer.mark);
         this.write(isClosed, beginsSegment);

@@ -30,6 +30,7 @@ import { beginAppends, checkOverwrites, type OpenedStore } from '../store/begin-
 import { borrowedFolder, type FileCheck, fileCheck } from '../store/disk-folder.ts';
 import { isFailedSync, isFull, type StoreFolder } from '../store/file-system.ts';
 import { FileUpkeep } from '../store/file-upkeep.ts';
+import { FileVacuum } from '../store/file-vacuum.ts';
 import { LogBatches } from '../store/log-batches.ts';
 import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { isWorthShrinking } from '../store/shrinking.ts';
@@ -106,6 +107,7 @@ export class Journal implements Actor {
   /** Individually trimmed positions whose trim is not on disk yet. */
   readonly #trimmed = new Set<number>();
   readonly #upkeep: FileUpkeep;
+  readonly #vacuum = new FileVacuum();
   /** The current pause between two steps, without and with unanswered requests. */
   #pauseMs = FLUSH_MS;
   #retryMs = RETRY_MS;
@@ -153,6 +155,7 @@ export class Journal implements Actor {
 
   receive(message: Message): void {
     const { type, from, to, operation, tenant, epoch, position } = message;
+    if (this.#vacuum.tryAdd(message)) return this.#stepSoon();
     const isTrim = type === MessageType.JOURNAL_TRIM;
     if (!isTrim && type !== MessageType.JOURNAL_SYNC && type !== MessageType.JOURNAL_GROW)
       return this.#client.receive(message);
@@ -310,7 +313,7 @@ export class Journal implements Actor {
   }
 
   get #hasRequests(): boolean {
-    return this.#requests.length > 0 || this.#trimmed.size > 0;
+    return this.#requests.length > 0 || this.#trimmed.size > 0 || this.#vacuum.hasRequests;
   }
 
   /** Writes the next batch and answers requests. Needs the write lock. Returns false if it found no work. */
@@ -327,7 +330,8 @@ export class Journal implements Actor {
     this.#answer(SlotOutcome.OK, hasGrown);
     if (hasWritten || this.#upkeep.isAtQuota) this.#ensureReserve(steps);
     steps.markDurable();
-    const shrinks = !hasGrown && this.#upkeep.isShrinkDue(steps.writer);
+    const shrinks =
+      this.#vacuum.hasRequests || (!hasGrown && this.#upkeep.isShrinkDue(steps.writer));
     if (shrinks && !this.#tryShrink(steps)) return true;
     const { index, count } = steps.writer.segments;
     // Keep the lock if there is no spare segment, because callers would use the end of this segment, which is
@@ -368,16 +372,23 @@ export class Journal implements Actor {
     this.#upkeep.publish(writer, writer.segments.isFreedBy(trimMark) ? writer.trimMark : trimMark);
   }
 
-  /** Runs one step of shrinking. Returns false if the disk was too full; the file must then be read again. */
+  /**
+   * Runs one step of a vacuum or of shrinking. Returns false if the disk was too full; the file must then be
+   * read again.
+   */
   #tryShrink(steps: JournalStep): boolean {
+    const { context } = this.#client;
     try {
-      this.#upkeep.shrink(() => (steps.shrink() ? steps.writer.segments : undefined));
+      if (this.#vacuum.hasRequests)
+        steps.rearrange((writer, calls) => this.#vacuum.step(context, writer, calls));
+      else this.#upkeep.shrink(() => (steps.shrink() ? steps.writer.segments : undefined));
       this.#publishFreeSpace(steps);
       steps.announce();
       return true;
     } catch (error) {
       if (!isFull(error as Error) || isFailedSync(error)) throw error;
       this.#steps = undefined;
+      this.#vacuum.fail(context, DISK_FULL);
       return false;
     }
   }
@@ -464,6 +475,7 @@ export class Journal implements Actor {
   /** Replies to the completed requests. If `outcome` is an error, replies to all requests with it. */
   #answer(outcome: number, isGrowing = false): void {
     const nowMs = this.#client.context.now();
+    if (outcome !== SlotOutcome.OK) this.#vacuum.fail(this.#client.context, outcome);
     this.#requests = this.#requests.filter((request) => {
       const isDone = request.type === MessageType.JOURNAL_GROW ? !isGrowing : this.#isDone(request);
       if (!isDone && outcome === SlotOutcome.OK) return nowMs < request.staleMs;
@@ -489,6 +501,7 @@ export class Journal implements Actor {
         this.#publishFreeSpace(this.#steps);
       }
       sequencer.setRejectReason(DISK_FULL);
+      this.#vacuum.fail(this.#client.context, DISK_FULL);
       return this.#pollIn(FULL_PAUSE_MS);
     }
     // Stop permanently. The disk's contents are unknown, and a second sync would wrongly report success.

@@ -5,10 +5,10 @@
  */
 
 import { clientActor } from '../../actors/actor-ids.ts';
-import { MessageType } from '../../actors/message.ts';
+import { DAMAGED, MessageType, STILL_IN_USE } from '../../actors/message.ts';
 import { journalThread } from '../../actors/placement.ts';
 import { DISK_FAILED, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
-import type { TangoError } from '../../common/tango-error.ts';
+import { TangoError } from '../../common/tango-error.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { Completion } from './deferred.ts';
@@ -109,6 +109,30 @@ export function* allocateOnDisk(client: LogAccess, bytes: number): Procedure<voi
   }
 }
 
+/** Has the journal begin a new segment for the positions from `position` on. See file-vacuum.ts. */
+export function* splitFile(client: LogAccess, position: Position): Procedure<void> {
+  if (!client.memory.capabilities.hasDurableMark) return;
+  while (!(yield* requestFromJournal(client, MessageType.JOURNAL_SPLIT, position)))
+    checkJournal(client);
+}
+
+/**
+ * Has the journal remove all traces of the positions below `position`, for which splitFile() was called.
+ * Returns false if some of them have not been trimmed.
+ */
+export function* tryEraseFile(client: LogAccess, position: Position): Procedure<boolean> {
+  const { capabilities, sequencer } = client.memory;
+  if (!capabilities.hasDurableMark) return sequencer.trimMark() >= position;
+  for (;;) {
+    const { outcome } = yield* send(client, MessageType.JOURNAL_ERASE, position);
+    if (outcome === STILL_IN_USE) return false;
+    if (outcome === DAMAGED)
+      throw new TangoError('ERR_CORRUPT', 'the store is damaged; run tangolog verify');
+    if (yield* hasSucceeded(client, outcome)) return true;
+    checkJournal(client);
+  }
+}
+
 /** Has the journal write at once. Returns once it has written, or the request times out. */
 export function* wakeJournal(client: LogAccess): Procedure<void> {
   yield* send(client, MessageType.JOURNAL_SYNC, client.memory.sequencer.durableMark() + 1);
@@ -128,7 +152,10 @@ function* requestFromJournal(
   type: MessageType,
   position: Position,
 ): Procedure<boolean> {
-  const { outcome } = yield* send(client, type, position);
+  return yield* hasSucceeded(client, (yield* send(client, type, position)).outcome);
+}
+
+function* hasSucceeded(client: LogAccess, outcome: number): Procedure<boolean> {
   if (outcome === SlotOutcome.OK) return true;
   const hasEnded = client.memory.sequencer.rejectReason() === JOURNAL_ENDED;
   if (hasEnded) throw diskError(JOURNAL_ENDED, MAY_BE_LOST);

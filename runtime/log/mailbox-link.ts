@@ -337,13 +337,14 @@ export class MailboxLink {
     return isBlocked && this.thread === memory.sizes.actorThreads && isJournalMissing(memory);
   };
 
-  /** Resolves once no operation is in progress and `isDone()` returns true, or after `timeoutMs`. */
-  async drained(timeoutMs: number, isDone: () => boolean = () => true): Promise<void> {
+  /** Resolves to true once no operation is in progress and `isDone()` is true, or to false on timeout. */
+  async drained(timeoutMs: number, isDone: () => boolean = () => true): Promise<boolean> {
     const end = performance.now() + timeoutMs;
     const isBusy = () => this.client.busy > 0 || this.#disk?.hasWaiters || !isDone();
     while (isBusy() && performance.now() < end) {
       await new Promise((resolve) => setTimeout(resolve, DRAIN_POLL_MS));
     }
+    return !isBusy();
   }
 
   /** Fails all pending operations with ERR_ACTOR_EXITED. Call it BEFORE releasing the thread's index. */

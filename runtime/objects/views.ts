@@ -25,6 +25,7 @@ import { Checkpointer } from './checkpoints/checkpointer.ts';
 import { Compaction } from './checkpoints/compaction.ts';
 import { DataQuota } from './checkpoints/data-quota.ts';
 import { LargeViews } from './checkpoints/large-views.ts';
+import type { VacuumResult } from './checkpoints/vacuum.ts';
 import { Directory } from './hosting/directory.ts';
 import {
   HostedObjects,
@@ -308,6 +309,13 @@ export class Views {
     this.syncStore();
     if (position > this.client.tail()) throw unwrittenError(position);
     await this.run(this.compaction.history.forget(position));
+  }
+
+  /** See Tango.vacuum. */
+  async vacuum(): Promise<VacuumResult> {
+    this.openState.check();
+    this.syncStore();
+    return this.run(this.compaction.vacuum());
   }
 
   #listener(): PlaybackListener {

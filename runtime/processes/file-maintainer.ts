@@ -13,7 +13,7 @@ import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import type { HostedActors } from '../../actors/actor-thread.ts';
 import { Message, MessageType, type RequestHead } from '../../actors/message.ts';
-import { DISK_FAILED, JOURNAL_ENDED } from '../../actors/sequencer.ts';
+import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { Dormancy } from '../log/arrivals.ts';
@@ -24,7 +24,9 @@ import { OVERSHOOT } from '../objects/checkpoints/backpressure.ts';
 import { PendingTrims } from '../recovery/pending-trims.ts';
 import { repair } from '../recovery/repair.ts';
 import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
+import { isFull } from '../store/file-system.ts';
 import { FileUpkeep } from '../store/file-upkeep.ts';
+import { FileVacuum } from '../store/file-vacuum.ts';
 import { type SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { evict } from '../store/window.ts';
 import type { PageLock } from './page-lock.ts';
@@ -32,7 +34,9 @@ import { SharedFileClient } from './shared-file-client.ts';
 import { openStoreAccess, type SharedStoreLocation, type StoreAccess } from './store-access.ts';
 
 /** Negative, to distinguish it from the log client's timers. */
-const [TIMER_SYNC, TIMER_ROUND] = [-1, -2];
+const [TIMER_SYNC, TIMER_ROUND, TIMER_VACUUM] = [-1, -2, -3];
+/** The pause between two steps of a vacuum, in which other processes get the write lock. */
+const VACUUM_PAUSE_MS = 2;
 /** The interval between two rounds. It is short enough to flush every change within 100 ms. */
 const ROUND_MS = 50;
 /** The interval while the file does not change. Any write to it ends that state at once. */
@@ -46,6 +50,7 @@ export class FileMaintainer implements Actor {
   readonly #trims: PendingTrims;
   readonly #space: StoreSpace;
   readonly #requests: RequestHead[] = [];
+  readonly #vacuum = new FileVacuum();
   readonly #reply = new Message();
   /** The storage units have dropped every position below this mark. */
   #dropped = 0;
@@ -88,6 +93,9 @@ export class FileMaintainer implements Actor {
 
   receive(message: Message): void {
     const { type, from, to, operation, tenant, epoch, position } = message;
+    const isVacuuming = this.#vacuum.hasRequests;
+    if (this.#vacuum.tryAdd(message))
+      return isVacuuming ? undefined : this.#client.context.after(0, TIMER_VACUUM);
     if (type !== MessageType.JOURNAL_SYNC) return this.#client.receive(message);
     const count = this.#requests.push({ from, to, operation, tenant, epoch, position });
     // Sync after the messages that are already queued, so that they share the sync.
@@ -97,6 +105,7 @@ export class FileMaintainer implements Actor {
   onTimer(timer: number): void {
     const { memory, context } = this.#client;
     if (timer >= 0) return this.#client.onTimer(timer);
+    if (timer === TIMER_VACUUM) return this.#continueVacuum();
     if (timer === TIMER_ROUND)
       return context.now() < this.#roundMs ? undefined : this.#startRound();
     let outcome: number = SlotOutcome.OK;
@@ -128,6 +137,25 @@ export class FileMaintainer implements Actor {
   release(): void {
     this.#unwatchFile();
     this.#client.arrivals.end();
+  }
+
+  #continueVacuum(): void {
+    const { memory, context } = this.#client;
+    const [file, vacuum] = [this.#file, this.#vacuum];
+    const reason = file.isClosed ? JOURNAL_ENDED : memory.sequencer.rejectReason();
+    if (reason !== 0) return vacuum.fail(context, reason);
+    const step = (): void => {
+      this.#applyTrims();
+      this.#space.forgetSegments();
+      try {
+        file.writer.rearrange((writer, calls) => vacuum.step(context, writer, calls));
+      } catch (error) {
+        vacuum.fail(context, isFull(error as Error) ? DISK_FULL : DISK_FAILED);
+        throw error;
+      }
+    };
+    file.tryWithLock(step, true);
+    if (vacuum.hasRequests) context.after(VACUUM_PAUSE_MS, TIMER_VACUUM);
   }
 
   #unwatchFile(): void {
@@ -313,6 +341,11 @@ class StoreSpace {
     if (this.#upkeep.isShrinkDue(writer)) this.#shrink();
   }
 
+  /** Call before the segments are rearranged. */
+  forgetSegments(): void {
+    this.#listed = undefined;
+  }
+
   /** Returns a writer that lists the segments in use, or undefined if they changed during the listing. */
   #segments(): SegmentWriter | undefined {
     const { cursor, writer } = this.#file;
@@ -343,7 +376,7 @@ class StoreSpace {
   #shrink(): void {
     const { writer } = this.#file;
     const step = () => {
-      this.#listed = undefined;
+      this.forgetSegments();
       return writer.shrink() ? writer.listSegments().segments : undefined;
     };
     for (let steps = 0; steps < SHRINK_STEPS_MAX && this.#upkeep.isShrinking; steps++)

@@ -32,7 +32,7 @@ import {
   StoreReplaced,
 } from '../store/segment-writer.ts';
 import { segmentOffset, segmentsIn } from '../store/segments.ts';
-import { shrinkStep } from '../store/shrinking.ts';
+import { type FileStep, shrinkStep } from '../store/shrinking.ts';
 import type { StoreFile } from '../store/store-file.ts';
 import { contentsOf } from '../store/store-scanner.ts';
 
@@ -170,6 +170,11 @@ export class StoreWriter {
 
   /** Runs one step of shrinking the file, and returns true if it was the last. Throws like write(). */
   shrink(): boolean {
+    return this.rearrange(shrinkStep) === true;
+  }
+
+  /** Runs `step` on the file, or returns undefined after a step that has to precede it. Throws like write(). */
+  rearrange<T>(step: FileStep<T>): T | undefined {
     const writer = this.#syncedWriter();
     const started = withoutOriginals(this.#parts.cursor.segments.read());
     // A process that is behind reads the trim mark only from the first batches of segments. So one of them
@@ -178,9 +183,9 @@ export class StoreWriter {
     if (segmentsFrom(started, recorded).length > writer.segments.usedCount) {
       this.begin();
       this.#writeInNewSegment(writer, NO_CHANGES);
-      return false;
+      return undefined;
     }
-    return shrinkStep(writer, {
+    return step(writer, {
       writeEmpty: (beginsSegment) => {
         this.begin();
         if (beginsSegment || !writer.fits(this.batch)) this.#writeInNewSegment(writer, NO_CHANGES);

@@ -83,6 +83,8 @@ const JOURNAL_REQUESTS: readonly number[] = [
   MessageType.JOURNAL_SYNC,
   MessageType.JOURNAL_TRIM,
   MessageType.JOURNAL_GROW,
+  MessageType.JOURNAL_SPLIT,
+  MessageType.JOURNAL_ERASE,
 ];
 
 export const SEQUENCER = sequencerActor(0);

@@ -1,33 +1,13 @@
-/** Reads statistics about objects from the log, without opening them: their sizes and rates of change. */
+/** Reads statistics about objects from the log, without opening them: their rates of change. */
 import type { Position, StreamId } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { TimeSlice } from '../log/time-slices.ts';
 import type { HistoryContext } from '../objects/history/history.ts';
-import {
-  newestCheckpoint,
-  type Sections,
-  sectionsOf,
-} from '../objects/playback/checkpoints-in-log.ts';
 import { type EntryLoader, isTrimmedError } from '../objects/records/entry-loader.ts';
 import { isRelocation, RecordKind, streamOf } from '../objects/records/record.ts';
 
 /** The most positions that countChanges() reads. */
 const SAMPLES_MAX = 256;
-
-/** Returns each object's section in the newest checkpoint, which gives the size and location of its state. */
-export function* lastSections({ client, playback }: HistoryContext): Procedure<Sections> {
-  for (let before: Position = -1; ; ) {
-    const newest = yield* newestCheckpoint(client, playback.loader);
-    if (newest === undefined) return new Map();
-    try {
-      return yield* sectionsOf(client, playback.loader, newest.position);
-    } catch (error) {
-      // The checkpoint was trimmed during the read. Retry if a newer checkpoint has replaced it.
-      if (!isTrimmedError(error) || newest.position === before) throw error;
-      before = newest.position;
-    }
-  }
-}
 
 /**
  * Counts the changes of each stream in [from, to), including changes in aborted transactions. If there

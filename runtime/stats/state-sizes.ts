@@ -9,10 +9,10 @@ import type { Position } from '../log/log-entry.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { running } from '../objects/base/running.ts';
 import { dataBytesOf } from '../objects/base/state-growth.ts';
-import { newestCheckpoint } from '../objects/playback/checkpoints-in-log.ts';
+import { lastSections, newestCheckpoint } from '../objects/playback/checkpoints-in-log.ts';
+import { isTrimmedError } from '../objects/records/entry-loader.ts';
 import type { ObjectId } from '../objects/records/record.ts';
 import type { Views } from '../objects/views.ts';
-import { lastSections } from './object-stats.ts';
 
 /** The log is checked for changes every POLL_MS, until the sizes have not been read for WATCH_MS. */
 const [POLL_MS, WATCH_MS] = [250, 300_000];
@@ -68,6 +68,13 @@ export class StateSizes {
     return this.latest;
   }
 
+  /** Returns sizes that include every change so far, however long measuring takes. */
+  async readExactly(): Promise<Sizes> {
+    if (!this.#isOpen) return this.latest;
+    await this.#views.run(this.#measureUpTo(this.#views.client.tail()));
+    return this.latest;
+  }
+
   /** Stops polling, and cancels any measurement so that close() does not wait for it. */
   end(): void {
     this.#hasEnded = true;
@@ -103,11 +110,25 @@ export class StateSizes {
     while (this.#isMeasuring && this.#now() < endMs) yield* pause(1);
   }
 
+  *#measureUpTo(tail: Position): Procedure<void> {
+    // A checkpoint or a trim may interrupt a measurement.
+    while (this.#isOpen && this.#measuredAt < tail) {
+      const trimMark = this.#views.client.memory.sequencer.trimMark();
+      try {
+        if (!this.#isMeasuring) yield* this.#measure();
+      } catch (error) {
+        // A damaged object must not prevent the others from being listed.
+        if (!isTrimmedError(error) || this.#views.client.memory.sequencer.trimMark() === trimMark)
+          return;
+      }
+      if (this.#measuredAt < tail) yield* pause(1);
+    }
+  }
+
   #measureIfDue(): void {
     const { client, link } = this.#views;
     if (this.#isMeasuring || !this.#isOpen || this.#now() < this.#nextMs) return;
     if (client.tail() === this.#measuredAt) return;
-    this.#isMeasuring = true;
     // After a failure, such as a concurrent trim, the next poll tries again.
     link.run(this.#measure()).catch(() => {});
   }
@@ -115,6 +136,7 @@ export class StateSizes {
   *#measure(): Procedure<void> {
     const { client, checkpointer } = this.#views;
     const [tail, startMs] = [client.tail(), this.#now()];
+    this.#isMeasuring = true;
     try {
       this.#sizes ??= yield* this.#upperBound();
       const measured = yield* checkpointer.measure(() => this.#hasEnded);
@@ -135,7 +157,7 @@ export class StateSizes {
   *#upperBound(): Procedure<Sizes> {
     const { client, playback } = this.#views;
     const newest = yield* newestCheckpoint(client, playback.loader);
-    const sections = yield* lastSections(this.#views);
+    const sections = yield* lastSections(this.#views.client, this.#views.playback.loader);
     const bytes = new Map(Array.from(sections, ([object, { bytes }]) => [object, bytes]));
     return { used: dataBytesOf(bytes.values()) + client.space.used(newest?.position), bytes };
   }

@@ -80,6 +80,11 @@ export class BatchWriter {
     return true;
   }
 
+  /** Clears the last `bytes` of the last entry. In memory, its padding may hold part of a deleted value. */
+  clearPadding(bytes: number): void {
+    for (let at = this.#end - bytes; at < this.#end; at++) this.#bytes[at] = 0;
+  }
+
   /** Encodes an entry that must fit. `headersWords` is the length of its stream headers. */
   addNewEntry(
     header: EntryHeader,

@@ -1,7 +1,11 @@
 /** Collects consecutive decided positions from the log's memory into batches for the store's file. */
 import { footprintMax } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { entryFootprint } from '../../shared-memory/entry-layout.ts';
+import {
+  entryFootprint,
+  payloadOffset,
+  streamHeaderWords,
+} from '../../shared-memory/entry-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { PositionReader } from '../log/position-reader.ts';
 import { Absent, BATCH_HEADER_BYTES } from './batch.ts';
@@ -93,8 +97,10 @@ export class LogBatches {
         return false;
       }
       // Validate AFTER copying, to be sure that the entry was not overwritten during the copy.
-      const { writerThread } = reader;
+      const { writerThread, payloadBytes, streamCount } = reader;
       if (reader.confirm(address) && this.#lookup.isValid()) {
+        const headersWords = streamCount * streamHeaderWords(backpointers);
+        this.batch.clearPadding(bytes - payloadOffset(headersWords) - payloadBytes);
         this.writtenBy = Math.max(this.writtenBy, writerThread);
         return true;
       }

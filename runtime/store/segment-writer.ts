@@ -49,14 +49,14 @@ export class StoreReplaced extends Error {}
 
 export class SegmentWriter {
   readonly file: OpenFile;
-  readonly #shape: StoreShape;
+  readonly shape: StoreShape;
   readonly segments: Segments;
   #end: BatchEnd;
 
   /** @param end The end of the store. It must already be durable if write() is going to be used. */
   constructor(file: OpenFile, shape: StoreShape, end: StoreEnd, segmentCount?: number) {
     this.file = file;
-    this.#shape = shape;
+    this.shape = shape;
     this.segments = new Segments(file, shape.segmentBytes, end.segments, segmentCount);
     this.segments.trimmedTo(end.trimMark);
     this.#end = end;
@@ -83,12 +83,12 @@ export class SegmentWriter {
   }
 
   get segmentBytes(): number {
-    return this.#shape.segmentBytes;
+    return this.shape.segmentBytes;
   }
 
   /** The size of the file's header and segments. */
   get bytes(): number {
-    return segmentOffset(this.segments.count, this.#shape.segmentBytes);
+    return segmentOffset(this.segments.count, this.shape.segmentBytes);
   }
 
   /** Whether the file has a free segment. It has none after a batch has used the spare on a full disk. */
@@ -102,7 +102,7 @@ export class SegmentWriter {
    * changes.
    */
   freeBytes(growthBytes: number): number {
-    const { segmentBytes, entryBytesMax } = this.#shape;
+    const { segmentBytes, entryBytesMax } = this.shape;
     const { count, usedCount } = this.segments;
     const whole = count + Math.floor(growthBytes / segmentBytes) - usedCount - 1;
     // An entry does not span segments, so the end of a segment may stay unused.
@@ -117,7 +117,7 @@ export class SegmentWriter {
    */
   capacityFor(wanted: number): number {
     const left = this.left;
-    return left >= BATCH_HEADER_BYTES + wanted ? left : this.#shape.segmentBytes;
+    return left >= BATCH_HEADER_BYTES + wanted ? left : this.shape.segmentBytes;
   }
 
   /**
@@ -144,7 +144,7 @@ export class SegmentWriter {
     // Stay in the new segment even if the write fails. The failed batch may still be intact on disk, so its
     // replacement, which has the same number, must overwrite it.
     this.#end = { ...this.#end, offset: 0 };
-    return segmentOffset(this.segments.index ?? 0, this.#shape.segmentBytes);
+    return segmentOffset(this.segments.index ?? 0, this.shape.segmentBytes);
   }
 
   /** Returns whether the batch fits in the current segment. */
@@ -158,7 +158,7 @@ export class SegmentWriter {
     if (!this.fits(batch) || (beginsSegment && this.#end.offset > 0))
       this.beginSegment(batch, head.trimMark);
     const { offset } = this.#end;
-    const fileOffset = segmentOffset(this.segments.index ?? 0, this.#shape.segmentBytes) + offset;
+    const fileOffset = segmentOffset(this.segments.index ?? 0, this.shape.segmentBytes) + offset;
     const segments = this.segments.count;
     const whole = {
       trimMark: head.trimMark,
@@ -172,7 +172,7 @@ export class SegmentWriter {
       first,
       segments,
     };
-    writeFully(this.file, batch.finish(this.#shape.id, fileOffset, whole), fileOffset);
+    writeFully(this.file, batch.finish(this.shape.id, fileOffset, whole), fileOffset);
     return {
       offset: offset + batch.bytes,
       number: number + 1,
@@ -193,8 +193,12 @@ export class SegmentWriter {
 
   /** See Segments.moveHighest(). Throws StoreReplaced like write(). */
   moveHighest(): void {
-    if (!this.isLastBatchInFile()) throw new StoreReplaced();
+    this.checkNotReplaced();
     this.segments.moveHighest();
+  }
+
+  checkNotReplaced(): void {
+    if (!this.isLastBatchInFile()) throw new StoreReplaced();
   }
 
   /** Removes the dropped segments from the file. Call it AFTER syncing a batch with the new segment count. */
@@ -212,12 +216,12 @@ export class SegmentWriter {
   /** The bytes available for entries in the current segment. */
   get left(): number {
     if (this.hasSpare || !this.hasBegunSegment) return this.unwritten;
-    return Math.max(0, this.unwritten - Math.floor(RESERVED_SHARE * this.#shape.segmentBytes));
+    return Math.max(0, this.unwritten - Math.floor(RESERVED_SHARE * this.shape.segmentBytes));
   }
 
   /** The bytes of the current segment after the last batch. */
   get unwritten(): number {
-    return this.segments.index === undefined ? 0 : this.#shape.segmentBytes - this.#end.offset;
+    return this.segments.index === undefined ? 0 : this.shape.segmentBytes - this.#end.offset;
   }
 }
 

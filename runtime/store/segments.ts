@@ -62,6 +62,10 @@ export class Segments {
     return this.#count;
   }
 
+  get used(): readonly Segment[] {
+    return this.#used;
+  }
+
   get usedCount(): number {
     return this.#used.length;
   }

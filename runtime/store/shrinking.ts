@@ -33,6 +33,9 @@ export interface ShrinkCalls {
   blocking(call: () => void): void;
 }
 
+/** A step that rearranges the file, such as shrinkStep(). */
+export type FileStep<T> = (writer: SegmentWriter, calls: ShrinkCalls) => T;
+
 /** Returns true if more than half of the segments, and more than FREE_TOLERATED, are free. */
 export function isWorthShrinking({ count, usedCount }: SegmentCounts): boolean {
   return count - usedCount > Math.max(usedCount, FREE_TOLERATED) && count <= MOVABLE_MAX;

@@ -6,14 +6,31 @@
 import { types } from 'node:util';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 
-/** A value as a view stores it: deeply frozen, or wrapped in Unfreezable if it cannot be frozen. */
-export type Stored<T> = T | Unfreezable<T>;
+/** A value as a view stores it: deeply frozen, or wrapped if it cannot be frozen or is still encoded. */
+export type Stored<T> = T | Wrapped<T>;
 
-class Unfreezable<T> {
-  readonly content: T;
+/** A stored value that readers do not receive as it is. */
+export abstract class Wrapped<T> {
+  /** Returns the value for the view's own use. It must not be modified. */
+  abstract content(): T;
+  /** Returns the value for a reader. */
+  abstract read(): T;
+}
 
-  constructor(content: T) {
-    this.content = content;
+class Unfreezable<T> extends Wrapped<T> {
+  readonly value: T;
+
+  constructor(value: T) {
+    super();
+    this.value = value;
+  }
+
+  content(): T {
+    return this.value;
+  }
+
+  read(): T {
+    return copyOf(this.value);
   }
 }
 
@@ -28,12 +45,12 @@ export function toStored<T>(value: T): Stored<T> {
 
 /** Returns what a reader receives: the frozen value itself, or a copy of a wrapped value. */
 export function forReader<T>(stored: Stored<T>): T {
-  return stored instanceof Unfreezable ? copyOf(stored.content) : stored;
+  return stored instanceof Wrapped ? stored.read() : stored;
 }
 
 /** Unwraps a stored value without copying it. For the view's own use, such as comparing and encoding. */
 export function contentOf<T>(stored: Stored<T>): T {
-  return stored instanceof Unfreezable ? stored.content : stored;
+  return stored instanceof Wrapped ? stored.content() : stored;
 }
 
 /** Returns a deep copy that the caller may modify, such as a removed element or the data of a job. */

@@ -130,15 +130,6 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     return this.#entries.cursor(this.#start, this.#end, keyOf);
   }
 
-  /** See HeapEntries.sample(). */
-  sample(fraction: number): [key: K, value: V] {
-    const entries = this.#entries;
-    const from = this.#start + Math.floor(fraction * (this.#end - this.#start));
-    let entry = entries.firstFrom(from, this.#end);
-    if (entry === this.#end) entry = entries.firstFrom(this.#start, from);
-    return [entries.key(entry), entries.value(entry)];
-  }
-
   /** Iterates over the entries. The table must not change during the iteration. */
   *[Symbol.iterator](): IterableIterator<[key: K, value: V, version: number]> {
     const entries = this.#entries;

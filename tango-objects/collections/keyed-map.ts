@@ -115,11 +115,6 @@ export class KeyedMap<K, V> implements HeapEntries<K, V> {
     return new KeyedMap();
   }
 
-  sample(fraction: number): [key: K, value: V] {
-    const [id, value] = this.#entries.sample(fraction);
-    return [this.#keyOf(id), value];
-  }
-
   #rememberKey(id: KeyId, key: K): void {
     const keys = (this.#keys ??= new GrowingMap());
     if (keys.has(id)) return;

@@ -7,7 +7,7 @@ import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
 import { RangeCursor } from '../map/range-cursor.ts';
 import type { RankedEntries } from '../map/ranked-cursor.ts';
-import { BEFORE_ALL_DEADLINES, type HeapEntries, NEVER } from '../map/versioned-entries.ts';
+import { type HeapEntries, NEVER } from '../map/versioned-entries.ts';
 import { compareKeys } from './key-order.ts';
 import { SortedNode } from './sorted-node.ts';
 
@@ -60,13 +60,6 @@ export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, 
 
   rangeCursor(range: KeyRange, outlivesChanges: boolean): RangeCursor<K, V> {
     return new RangeCursor(outlivesChanges ? this.snapshot() : this.#root, range);
-  }
-
-  sample(fraction: number): [key: K, value: V] {
-    const cursor = this.rangeCursor(FULL_RANGE, false);
-    cursor.boundary = Math.floor(fraction * this.size);
-    cursor.advance(BEFORE_ALL_DEADLINES);
-    return [cursor.key, cursor.value];
   }
 
   has(key: K): boolean {

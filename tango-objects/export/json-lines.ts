@@ -29,9 +29,24 @@ export function parseLine(text: string): Fields {
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
     throw new LineError(`a line must be a JSON object, such as {"object":…}: ${show(text)}`);
   }
-  checkLossless(text);
+  if (!isExact(json, text)) checkLossless(text);
+  // Without a tag, the notation is plain JSON. A `$` may also be written as an escape.
+  if (!text.includes('"$') && !text.includes('\\u0024')) return json;
   return Object.fromEntries(
     Object.entries(json).map(([name, value]) => [name, decodeField(name, value)]),
+  );
+}
+
+/** Whether `json` gives exactly `text` again, as for the lines of an export. Then parsing has lost nothing. */
+function isExact(json: Json, text: string): boolean {
+  return isShallow(json, JSON_DEPTH_MAX) && JSON.stringify(json) === text;
+}
+
+function isShallow(json: Json, levels: number): boolean {
+  if (typeof json !== 'object' || json === null) return true;
+  const items = Array.isArray(json) ? json : Object.values(json);
+  return (
+    levels > 0 && items.every((item) => typeof item !== 'object' || isShallow(item, levels - 1))
   );
 }
 

@@ -26,6 +26,21 @@ export interface IndexRow<K> extends OrderedKey<K> {
 /** The index value for entries whose index function threw. No real value encodes to the empty string. */
 export const FAILED = '';
 
+type EachIndex<K, V> = Extract<IndexDefinition<K, V>, { each: unknown }>;
+
+/** Whether an entry can have several values in the index. */
+export function isEach<K, V>(index: IndexDefinition<K, V>): index is EachIndex<K, V> {
+  return typeof index !== 'function' && (index as Partial<EachIndex<K, V>>).each !== undefined;
+}
+
+function resultOf<K, V>(
+  index: Exclude<IndexDefinition<K, V>, EachIndex<K, V>>,
+  key: K,
+  value: V,
+): unknown {
+  return typeof index === 'function' ? index(value, key) : index.by(value, key);
+}
+
 /** Runs an index function and encodes its results. `value` returns the entry's value, and may throw. */
 export function indexValuesOf<K, V>(
   index: IndexDefinition<K, V>,
@@ -33,8 +48,8 @@ export function indexValuesOf<K, V>(
   value: () => V,
 ): IndexValues {
   try {
-    if (typeof index !== 'function') return resultsOf(index, key, value()).map(encodeKey);
-    const found = index(value(), key);
+    if (isEach(index)) return resultsOf(index, key, value()).map(encodeKey);
+    const found = resultOf(index, key, value());
     return found === undefined ? undefined : encodeKey(found);
   } catch (cause) {
     return { cause };
@@ -43,8 +58,8 @@ export function indexValuesOf<K, V>(
 
 /** Runs an index function and returns its results, except undefined. Throws if the function throws. */
 export function resultsOf<K, V>(index: IndexDefinition<K, V>, key: K, value: V): unknown[] {
-  if (typeof index === 'function') {
-    const found = index(value, key);
+  if (!isEach(index)) {
+    const found = resultOf(index, key, value);
     return found === undefined ? [] : [found];
   }
   const all = index.each(value, key) ?? [];

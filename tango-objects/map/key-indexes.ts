@@ -1,19 +1,25 @@
 /**
- * The secondary indexes of a map, which find keys by a function of their values. Indexes exist only in the
- * view, never in the log. They are rebuilt from the entries and track every change, including speculative
- * changes. If the map has a table, each index has a TableIndex for it, and only the keys that have changed
- * since have a record here.
+ * The secondary indexes of a map, which find keys by a function of their values. Indexes exist only in
+ * memory, never in the log. If the map has a table, each index has a TableIndex for it, which threads may
+ * share, and only the keys that have changed since have a record here.
+ *
+ * The records track every change, including speculative changes. A large map starts to track them only at
+ * this thread's first query, so that a thread that never queries decodes no change.
  */
 import { invalid } from '../../common/arguments.ts';
+import type { ShareIndexes, Steps } from '../../runtime/objects/base/table-state.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import { type KeyId, keyIdOf } from '../collections/keyed-map.ts';
-import { indexValuesOf } from './index-values.ts';
+import { unpacked } from '../tables/packed-rows.ts';
+import { DELETED, type ViewEntries } from '../tables/table-access.ts';
+import { indexValuesOf, isEach } from './index-values.ts';
 import { type IndexedKey, type KeyOrder, MapIndex } from './map-index.ts';
 import type { IndexDefinition } from './map-options.ts';
 import { TableIndex } from './table-index.ts';
-import { buildIndexRows, type IndexedTable } from './table-index-rows.ts';
-import type { VersionedEntries } from './versioned-entries.ts';
+import { buildIndexes, type IndexedTable } from './table-index-builder.ts';
+import { TableIndexRows } from './table-index-rows.ts';
+import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
 
 /** A map's table, with the part of each index that covers it. */
 interface TablePart<K, V> extends IndexedTable<V> {
@@ -22,14 +28,32 @@ interface TablePart<K, V> extends IndexedTable<V> {
   readonly masked: Uint8Array;
 }
 
+/** How a map stores and orders its entries. */
+export interface IndexedMap<K, V> {
+  readonly entries: ViewEntries<K, unknown>;
+  /** Converts a stored value for the index functions. */
+  decode(stored: unknown): V;
+  readonly hasCodec: boolean;
+  /** The order of the map's keys. The default is insertion order. */
+  readonly compare: ((one: K, other: K) => number) | undefined;
+}
+
 const NO_ENTRY = -1;
 
 /** All indexes of one map. Apply or roll back each change here AFTER doing so in the map's entries. */
 export class KeyIndexes<K, V> {
   readonly #names: readonly string[];
   readonly #definitions: readonly IndexDefinition<K, V>[];
-  readonly #entries: VersionedEntries<K, unknown>;
+  readonly #entries: ViewEntries<K, unknown>;
+  readonly #decode: (stored: unknown) => V;
+  readonly #hasCodec: boolean;
   readonly #order: KeyOrder<K>;
+  /** Whether the records are up to date. If not, changes need not be reported. Read-only outside. */
+  isTracking = true;
+  /** Whether this thread has queried these indexes, or the indexes that they replace. */
+  #isQueried = false;
+  /** The result of load(), even while the entries have been cleared speculatively. */
+  #loaded: (IndexedTable<V> & { readonly rows: readonly TableIndexRows[] }) | undefined;
   #indexes: readonly MapIndex<K, V>[] = [];
   #table: TablePart<K, V> | undefined;
   #records = new GrowingMap<KeyId, IndexedKey<K>>();
@@ -37,15 +61,15 @@ export class KeyIndexes<K, V> {
   /** The undo steps for speculative changes, to be run in reverse. Undefined outside speculation. */
   #undo: (() => void)[] | undefined;
 
-  /** @param compare The order of the map's keys. The default is insertion order. */
   constructor(
     definitions: Readonly<Record<string, IndexDefinition<K, V>>>,
-    entries: VersionedEntries<K, unknown>,
-    compare?: (one: K, other: K) => number,
+    { entries, decode, hasCodec, compare }: IndexedMap<K, V>,
   ) {
     this.#names = Object.keys(definitions);
     this.#definitions = Object.values(definitions);
     this.#entries = entries;
+    this.#decode = decode;
+    this.#hasCodec = hasCodec;
     this.#order =
       compare === undefined
         ? (one, other) => one.order - other.order
@@ -53,18 +77,39 @@ export class KeyIndexes<K, V> {
     this.clear();
   }
 
-  /** Replaces the contents of the indexes with the entries of a table, in short steps. */
-  *load(table: IndexedTable<V>): Iterable<void> {
-    const definitions = this.#definitions;
-    if (definitions.length === 0) return;
-    const rows = yield* buildIndexRows(table, definitions);
-    const indexes = definitions.map((definition, i) => new TableIndex(table, definition, rows[i]));
-    this.#reset({ ...table, indexes, masked: new Uint8Array(table.entries.size) });
-    this.#nextOrder = table.entries.size;
+  /**
+   * Indexes the table of the entries, in short steps. Call it BEFORE any entry changes.
+   * @param previous The indexes that these will replace.
+   * @param reusesRows Whether entries with equal versions are known to have equal values.
+   */
+  *load(share: ShareIndexes, previous: KeyIndexes<K, V> | undefined, reusesRows: boolean): Steps {
+    const entries = this.#entries.rows?.table;
+    if (entries === undefined) return;
+    const table = { entries, decode: this.#decode };
+    const earlier = previous && reusesRows ? previous.#loaded : undefined;
+    const built = yield* share(this.#sharedNames(), (missing) =>
+      buildIndexes(
+        table,
+        missing.map((i) => this.#definitions[i]),
+        earlier && { entries: earlier.entries, rows: missing.map((i) => earlier.rows[i]) },
+      ),
+    );
+    this.#loaded = { ...table, rows: built.map((bytes) => new TableIndexRows(bytes)) };
+    if (previous !== undefined) this.#isQueried = previous.#isQueried;
+    if (this.#isQueried) this.#track();
+    else this.stopTrackingIfUnused();
+  }
+
+  /** Discards the records until the first query. Call it outside speculation. */
+  stopTrackingIfUnused(): void {
+    if (this.#isQueried || !this.isTracking) return;
+    this.isTracking = false;
+    this.#reset(undefined);
   }
 
   /** Indexes a new or changed entry. `value` returns the entry's value, and may throw. */
   set(key: K, value: () => V): void {
+    if (!this.isTracking) return;
     const id = keyIdOf(key);
     const existing = this.#records.get(id);
     const entry = existing === undefined ? this.#mask(key) : NO_ENTRY;
@@ -79,6 +124,7 @@ export class KeyIndexes<K, V> {
 
   /** Updates the indexes after the key's deadline has changed. */
   touch(key: K): void {
+    if (!this.isTracking) return;
     const id = keyIdOf(key);
     const record = this.#records.get(id);
     const table = this.#table;
@@ -87,12 +133,21 @@ export class KeyIndexes<K, V> {
   }
 
   delete(key: K): void {
+    if (!this.isTracking) return;
     this.#mask(key);
     this.#put(keyIdOf(key), undefined);
   }
 
   clear(): void {
+    if (this.#undo === undefined) this.#loaded = undefined;
     this.#reset(undefined);
+  }
+
+  /** Like set(), for the entry's stored value. A packed value is decoded once for all indexes. */
+  setStored(key: K, stored: unknown): void {
+    if (!this.isTracking) return;
+    const decoded = unpacked(stored);
+    this.set(key, () => this.#decode(decoded));
   }
 
   /** Returns the index with this name. Throws ERR_INVALID_ARGUMENT if there is no such index. */
@@ -103,6 +158,8 @@ export class KeyIndexes<K, V> {
         this.#names.length === 0 ? ' (there are none)' : `: ${this.#names.join(', ')}`;
       throw invalid('index', name, `an index that the map was opened with${existing}`);
     }
+    this.#isQueried = true;
+    if (!this.isTracking) this.#track();
     return this.#indexes[i];
   }
 
@@ -110,20 +167,56 @@ export class KeyIndexes<K, V> {
   tryOut(): Undo {
     const undo: (() => void)[] = [];
     const before = this.#undo;
-    const nextOrder = this.#nextOrder;
+    const [nextOrder, wasTracking] = [this.#nextOrder, this.isTracking];
     this.#undo = undo;
     return nestable(
       () => {
         this.#undo = undefined;
-        for (const step of undo.reverse()) step();
-        this.#undo = before;
         this.#nextOrder = nextOrder;
+        if (wasTracking) for (const step of undo.reverse()) step();
+        // The first query has indexed the speculative entries.
+        else if (this.isTracking) this.#track();
+        this.#undo = before;
       },
       () => {
         for (const step of undo) before?.push(step);
         this.#undo = before;
       },
     );
+  }
+
+  /** Returns the names under which threads share the indexes. An index without a version has none. */
+  #sharedNames(): (string | undefined)[] {
+    return this.#definitions.map((index, i) => {
+      if (typeof index === 'function' || index.version === undefined) return undefined;
+      return JSON.stringify([this.#names[i], index.version, isEach(index), this.#hasCodec]);
+    });
+  }
+
+  /** Builds the records from the entries, in time proportional to the changes since the table. */
+  #track(): void {
+    const { rows, added = this.#entries } = this.#entries;
+    const loaded = rows && this.#loaded;
+    this.isTracking = true;
+    this.#reset(
+      loaded && {
+        ...loaded,
+        indexes: this.#definitions.map((index, i) => new TableIndex(loaded, index, loaded.rows[i])),
+        masked: new Uint8Array(loaded.entries.size),
+      },
+    );
+    const size = (this.#nextOrder = rows?.table.size ?? 0);
+    for (
+      let entry = rows?.nextChanged(0) ?? 0;
+      entry < size;
+      entry = rows!.nextChanged(entry + 1)
+    ) {
+      const [key, row] = [rows!.table.key(entry) as K, rows!.row(entry)!];
+      if (row === DELETED) this.#mask(key);
+      else this.setStored(key, row.value);
+    }
+    for (const entry = added.cursor(); entry.advance(BEFORE_ALL_DEADLINES); )
+      this.setStored(entry.key, entry.value);
   }
 
   /** Discards all records, and replaces the table. */

@@ -89,6 +89,12 @@ export interface RangeIterator<K, V> extends IterableIterator<[K, V]> {
   seek(key: unknown): void;
 }
 
+/** The iterator over keys that `rangeKeys()` returns. */
+export interface KeyIterator<K> extends IterableIterator<K> {
+  /** Moves the iterator like {@link RangeIterator.seek}. */
+  seek(key: unknown): void;
+}
+
 /** Validated range options, whose bounds have been normalized by normalizeKey(). */
 export type KeyRange = RangeOptions<unknown>;
 

@@ -199,7 +199,10 @@ options('an index agrees with a full scan, during and after speculation', () => 
   };
   fc.assert(
     fc.property(steps, (done) => {
-      const indexes = new KeyIndexes<{ key: number }, number>({ of }, new KeyedMap());
+      const indexes = new KeyIndexes<{ key: number }, number>(
+        { of },
+        { entries: new KeyedMap(), decode: Number, hasCodec: false, compare: undefined },
+      );
       let plain = new Map<number, number>();
       let saved = plain;
       let undo: (() => void) | undefined;

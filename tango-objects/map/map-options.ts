@@ -12,6 +12,7 @@ export type IndexFunction<K, V> = (value: V, key: K) => unknown;
 /**
  * Defines a secondary index. A plain function gives each entry one index value. With `{ each }`, the entry
  * is indexed under every element of the returned array or set; `undefined` or `null` leaves the entry out.
+ * `{ by }` is the same as a plain function, but can have a `version`: see {@link IndexOptions}.
  *
  * @example
  * ```js
@@ -22,7 +23,19 @@ export type IndexFunction<K, V> = (value: V, key: K) => unknown;
  */
 export type IndexDefinition<K, V> =
   | IndexFunction<K, V>
-  | { readonly each: (value: V, key: K) => Iterable<unknown> | null | undefined };
+  | ({ readonly by: IndexFunction<K, V> } & IndexOptions)
+  | ({ readonly each: (value: V, key: K) => Iterable<unknown> | null | undefined } & IndexOptions);
+
+/** The options of an {@link IndexDefinition}. */
+export interface IndexOptions {
+  /**
+   * Declares that every thread whose index of this map has the same name and version computes the same index
+   * values. A large map then builds the index once per process, and its threads share it. Change the version
+   * whenever the function or the codec changes. It is a string or a finite number, and is not stored.
+   * @default Each thread builds its own index.
+   */
+  readonly version?: string | number | undefined;
+}
 
 /** Options for the map methods that set a key. See docs/guides/expiry.md. */
 export interface ExpiryOptions {
@@ -62,7 +75,7 @@ export interface ValueCodec<V> {
 export interface MapOptions<K = unknown, V = unknown, I extends string = string>
   extends ObjectOptions {
   /**
-   * Secondary indexes by name, for `find`, `range` and `count`. Indexes are local to this thread: other
+   * Secondary indexes by name, for `find`, `range` and `count`. Indexes are not stored, so other
    * threads may open the map with different indexes, or with none.
    *
    * TypeScript infers the index names together with the map's types. If you give the types explicitly, list
@@ -111,12 +124,7 @@ export function checkMapOptions<K, V>(what: string, options: unknown): MapOption
     if (typeof indexes !== 'object' || indexes === null) {
       throw invalid('indexes', indexes, 'an object that maps index names to functions');
     }
-    for (const [name, one] of Object.entries(indexes)) {
-      if (typeof one === 'function') continue;
-      if (typeof one?.each !== 'function')
-        throw invalid(`indexes.${name}`, one, 'a function of the value, or { each: function }');
-      checkKeys(`indexes.${name}`, one, ['each']);
-    }
+    for (const [name, one] of Object.entries(indexes)) checkIndex(`indexes.${name}`, one);
   }
   if (codec !== undefined) {
     if (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function') {
@@ -125,6 +133,16 @@ export function checkMapOptions<K, V>(what: string, options: unknown): MapOption
   }
   if (values !== 'memory' && values !== 'log') throw invalid('values', values, "'memory' or 'log'");
   return options as MapOptions<K, V>;
+}
+
+function checkIndex(what: string, index: unknown): void {
+  if (typeof index === 'function') return;
+  const { by, each, version } = (index ?? {}) as Record<string, unknown>;
+  if (typeof (each ?? by) !== 'function' || (each !== undefined && by !== undefined))
+    throw invalid(what, index, 'a function of the value, { by: function } or { each: function }');
+  checkKeys(what, index, ['by', 'each', 'version']);
+  if (version !== undefined && typeof version !== 'string' && !Number.isFinite(version))
+    throw invalid(`${what}.version`, version, 'a string or a finite number');
 }
 
 const EXPIRY_OPTIONS = ['ttlMs'];

@@ -15,24 +15,22 @@ import {
   NEXT_DEADLINE,
 } from '../../runtime/objects/base/state-growth.ts';
 import {
-  APPLY_TO_TABLE,
+  APPLY_ENCODED,
   TABLE_HOOKS,
   type TableHooks,
 } from '../../runtime/objects/base/table-state.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import {
-  type EncodedBytes,
-  OBJECT,
-  SHORT_ARRAY,
-  SHORT_TEXT,
-  SHORT_TEXT_MAX,
-  SMALL_INTEGER,
-} from '../../runtime/objects/values/value-format.ts';
+import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
+import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
 import type { MapChange } from '../base/change-types.ts';
 import { contentOf, forReader, toStored } from '../base/stored-value.ts';
+import { containsBytes } from '../collections/key-order.ts';
 import { Overlay } from '../tables/overlay.ts';
+import { RowPacker } from '../tables/packed-rows.ts';
 import type { IndexBuilder, ViewEntries } from '../tables/table-access.ts';
 import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
+import { encodeTableKey } from '../tables/table-layout.ts';
+import { isTableKey, splitSet } from './encoded-set.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
 import {
@@ -60,6 +58,7 @@ import {
   TOUCH,
 } from './map-operation.ts';
 import { checkMapOptions, type MapOptions, type ValueCodec } from './map-options.ts';
+import { isRanked } from './ranked-cursor.ts';
 import { BEFORE_ALL_DEADLINES, type HeapEntries, mapCursor, NEVER } from './versioned-entries.ts';
 
 /** An entry that was parsed from a checkpoint. */
@@ -85,11 +84,15 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   readonly #hasValues: boolean;
   /** Undefined until the runtime first asks for them. */
   #tableHooks: TableHooks | undefined;
+  /** Undefined until the map is large. */
+  #packer: RowPacker | undefined;
   /** The map's entries. A restore or a rebase replaces the object, so do not keep it across ready(). */
   protected stored: ViewEntries<K, StoredValue>;
   protected readonly valueCodec: ValueCodec<V> | undefined;
   /** @internal If apply() is another function, it belongs to the application and must see every operation. */
   protected builtInApply: unknown = MapView.prototype.apply;
+  /** @internal The same for hasEffect(). */
+  protected builtInHasEffect: unknown = MapView.prototype.hasEffect;
   /** Undefined until the map has a deadline, and always in a snapshot, where nothing expires. */
   protected expiry: MapExpiry<K> | undefined;
   /** Creates empty indexes. Returns undefined if the map was opened without `indexes`. */
@@ -116,7 +119,13 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     if (values !== where) throw invalid('values', values, `'${where}' for this type of map`);
     this.valueCodec = codec;
     this.#hasValues = where === 'memory';
-    this.newIndexes = (of = this.stored) => indexes && new KeyIndexes(indexes, of, compare);
+    const map = {
+      decode: (stored: StoredValue) => this.decoded(stored),
+      hasCodec: !!codec,
+      compare,
+    };
+    this.newIndexes = (of = this.stored) =>
+      indexes && new KeyIndexes(indexes, { ...map, entries: of });
     this.indexes = this.newIndexes();
   }
 
@@ -141,7 +150,10 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
 
   /** Returns the indexes, covering all entries of the view. Call ready() first. */
   protected indexed(): KeyIndexes<K, V> {
-    return this.indexes ?? new KeyIndexes<K, V>({}, this.stored);
+    const map = { entries: this.stored, decode: (stored: unknown) => stored as V };
+    return (
+      this.indexes ?? new KeyIndexes<K, V>({}, { ...map, hasCodec: false, compare: undefined })
+    );
   }
 
   /** Normalizes a key for storage. Throws ERR_INVALID_ARGUMENT if it is not a valid key. */
@@ -239,10 +251,27 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     return this.#hasValues ? (this.#tableHooks ??= this.#createTableHooks()) : undefined;
   }
 
-  /** @internal Indexes need the decoded value. */
-  [APPLY_TO_TABLE](operation: EncodedBytes, { position }: ApplyContext): boolean {
-    if (this.apply !== this.builtInApply || this.indexes !== undefined) return false;
-    return tryApplyEncodedSet(this.stored, operation, position);
+  /** @internal The gain shows in `tangolog bench large-maps`, rows "load" and "overwrites". */
+  [APPLY_ENCODED](encoded: EncodedBytes, { position }: ApplyContext): boolean | undefined {
+    if (this.apply !== this.builtInApply || !(this.#tableHooks instanceof EntryTableHooks))
+      return undefined;
+    const { stored, indexes } = this;
+    indexes?.stopTrackingIfUnused();
+    const set = splitSet(encoded);
+    if (set === undefined || this.hasEffect !== this.builtInHasEffect) return undefined;
+    const { code, value, rest } = set;
+    const hasDeadline =
+      code === SET_UNTIL || code === SET_IF_ABSENT_UNTIL || code === SET_IF_VERSION_UNTIL;
+    const deadline = hasDeadline ? (rest[rest.length - 1] as number) : NEVER;
+    const key = isTableKey(set.key) ? set.key : this.#tableKeyOf(set.key);
+    const row = (this.#packer ??= new RowPacker()).pack(key, value, position, deadline);
+    if (hasDeadline) this.watchDeadlines();
+    if (code !== SET && !this.hasEffect([code, row.key, row, ...rest] as unknown as Operation<K>))
+      return false;
+    if (stored instanceof Overlay) stored.setPacked(row);
+    else stored.set(row.key as K, row, position, deadline);
+    if (indexes?.isTracking) indexes.setStored(row.key as K, row);
+    return true;
   }
 
   /** @internal */
@@ -340,6 +369,12 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     });
   }
 
+  /** Returns the bytes that a table has for the key of an operation. */
+  #tableKeyOf({ bytes, start, end }: EncodedBytes): EncodedBytes {
+    const [key, { stored }] = [decodeValue(bytes, start, end) as K, this];
+    return encodeTableKey(isRanked(stored) && containsBytes(key) ? stored.storedKey(key) : key);
+  }
+
   #replace(entries: ViewEntries<K, StoredValue>): void {
     this.stored = entries;
     if (entries.earliest !== NEVER) this.watchDeadlines();
@@ -349,18 +384,16 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   #indexBuilder(next: ViewEntries<K, StoredValue>): IndexBuilder<K> | undefined {
     const indexes = this.newIndexes(next);
     if (indexes === undefined) return undefined;
-    const decode = (stored: StoredValue): V => this.decoded(stored);
+    const [previous, reusesRows] = [this.indexes, this.apply === this.builtInApply];
     return {
-      *build() {
-        if (next.rows !== undefined) yield* indexes.load({ entries: next.rows.table, decode });
+      *build(share) {
+        yield* indexes.load(share, previous, reusesRows);
         const added = (next.added ?? next).cursor();
-        while (added.advance(BEFORE_ALL_DEADLINES)) {
-          indexes.set(added.key, () => decode(added.value));
-          yield;
-        }
+        while (added.advance(BEFORE_ALL_DEADLINES)) yield indexes.setStored(added.key, added.value);
       },
       changed(key) {
-        if (next.has(key)) indexes.set(key, () => decode(next.get(key)));
+        if (!indexes.isTracking) return;
+        if (next.has(key)) indexes.setStored(key, next.get(key));
         else indexes.delete(key);
       },
       cleared: () => indexes.clear(),
@@ -404,29 +437,4 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
     this.watchDeadlines();
     return true;
   }
-}
-
-/** The first two bytes of `[SET, key, value]`. An operation that contains references starts differently. */
-const [ARRAY_OF_THREE, SET_CODE] = [SHORT_ARRAY | 3, SMALL_INTEGER | SET];
-
-/**
- * Applies the most frequent change of a large map without decoding it: a SET of an object under a short
- * string key that is in the table. Every thread plays every change, but most never read the new value. The
- * gain shows in `tangolog bench large-maps --full`, row "overwrites".
- *
- * Returns false, and changes nothing, if the operation has to be decoded.
- */
-function tryApplyEncodedSet<K, V>(
-  entries: ViewEntries<K, V>,
-  { bytes, start, end }: EncodedBytes,
-  version: number,
-): boolean {
-  if (bytes[start] !== ARRAY_OF_THREE || bytes[start + 1] !== SET_CODE) return false;
-  const keyStart = start + 2;
-  if ((bytes[keyStart] & ~SHORT_TEXT_MAX) !== SHORT_TEXT) return false;
-  const keyEnd = keyStart + 1 + (bytes[keyStart] & SHORT_TEXT_MAX);
-  if (keyEnd >= end || bytes[keyEnd] !== OBJECT || !(entries instanceof Overlay)) return false;
-  // There are no references or earlier property names, so the value's bytes can be decoded on their own.
-  const value = { bytes, start: keyEnd, end };
-  return entries.tryOverwrite({ bytes, start: keyStart, end: keyEnd }, value, version);
 }

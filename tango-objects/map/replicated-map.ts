@@ -23,9 +23,11 @@ import {
 import { freezeOrCopy, mutableCopyOf } from '../base/stored-value.ts';
 import { normalizeKey } from '../collections/key-order.ts';
 import { closable, END, LazyIterator } from '../collections/lazy-iterator.ts';
+import { isEach } from './index-values.ts';
 import {
   checkRange,
   type IndexRangeOptions,
+  type KeyIterator,
   type KeyRange,
   type RangeIterator,
 } from './key-range.ts';
@@ -40,7 +42,13 @@ import {
   setOperation,
   TOUCH,
 } from './map-operation.ts';
-import { checkTtl, type ExpiryOptions, type IndexName, ttlOf } from './map-options.ts';
+import {
+  checkTtl,
+  type ExpiryOptions,
+  type IndexName,
+  type MapOptions,
+  ttlOf,
+} from './map-options.ts';
 import { MapView } from './map-view.ts';
 import { isRanked, type QueryCursor } from './ranked-cursor.ts';
 import { type Cursor, NEVER } from './versioned-entries.ts';
@@ -65,11 +73,15 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   readonly #binding: ObjectBinding;
+  /** The names of the indexes in which an entry can occur several times. */
+  readonly #eachIndexes: readonly (string | undefined)[];
 
   /** @internal */
   constructor(...parts: ConstructorParameters<typeof MapView<K, V>>) {
     super(...parts);
     this.#binding = parts[0];
+    const indexes = (parts[0].options as MapOptions<K, V> | undefined)?.indexes ?? {};
+    this.#eachIndexes = Object.keys(indexes).filter((name) => isEach(indexes[name]));
   }
 
   /**
@@ -162,25 +174,28 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    */
   find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
     if (hasSurplus(arguments, 2)) throw surplusError('find', arguments, 2);
-    // Depend on the whole map: a change names only its key, not the index values that it affects.
-    this.ready();
-    const keys = this.indexed().byName(index).find(value);
-    const scan = new ExpiryScan(this.expiry);
-    const found = keys
-      .filter((key) => !this.#skipIfDue(key, scan))
-      .map((key): [K, StoredValue] => [key, this.stored.get(key)]);
-    scan.expireSkipped();
+    const found = this.#find(index, value, (key): [K, StoredValue] => [key, this.stored.get(key)]);
     return found.map(([key, stored]) => [freezeOrCopy(key), this.read(stored)]);
   }
 
   /**
+   * Like {@link find}, but returns only the keys, so that no value is decoded.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link find}.
+   */
+  findKeys<N extends string>(index: IndexName<I, N>, value: unknown): K[] {
+    if (hasSurplus(arguments, 2)) throw surplusError('findKeys', arguments, 2);
+    return this.#find(index, value, freezeOrCopy);
+  }
+
+  /**
    * Iterates over the entries whose index values are within a range, ordered by index value. An entry
-   * appears once for each distinct index value that it has in the range. Later changes do not affect the
-   * iterator. In a transaction, it conflicts with every change of the map.
+   * appears once for each distinct index value that it has in the range, and its rows may share one value.
+   * Later changes do not affect the iterator. In a transaction, it conflicts with every change of the map.
    *
    * The call is O(log n), and each entry O(1). The first `range` or `count` on an index sorts the index,
    * which blocks the thread for O(n log n). After that, each change costs an extra O(log n). A large map
-   * sorts its indexes in time slices, and the call sorts only the changes since the last checkpoint.
+   * builds its indexes in time slices, and the call indexes only the changes since the last checkpoint.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, if the index fails as in {@link find}, or if
    *   the index contains a value that is not a valid key for a {@link TangoSortedMap}.
@@ -196,12 +211,24 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   range<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): RangeIterator<K, V> {
     if (hasSurplus(arguments, 1)) throw surplusError('range', arguments, 1);
     const range = checkRange('range', options);
-    this.ready();
-    const cursor = this.#rangeCursor(range, true);
-    const scan = new ExpiryScan(this.expiry);
-    scan.skipLive(cursor, range.offset ?? 0);
-    const entries = this.#iterate((entry) => this.#pairOf(entry), cursor, scan, range.limit);
-    return Object.assign(entries, { seek: (key: unknown) => cursor.seek(normalizeKey(key)) });
+    const copies = this.#eachIndexes.includes(range.index) ? new WeakMap<object, V>() : undefined;
+    return this.#range(range, (entry) => this.#pairOf(entry, copies));
+  }
+
+  /**
+   * Like {@link range}, but iterates only over the keys, so that no value is decoded.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link range}.
+   * @example
+   * ```js
+   * const packages = await tango.map('packages', { indexes: { file: { each: (p) => p.files } } });
+   * await packages.set('bash', { files: ['/bin/bash', '/etc/bash.bashrc'] });
+   * console.log([...packages.rangeKeys({ index: 'file', prefix: '/bin/' })]); // [ 'bash' ]
+   * ```
+   */
+  rangeKeys<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): KeyIterator<K> {
+    if (hasSurplus(arguments, 1)) throw surplusError('rangeKeys', arguments, 1);
+    return this.#range(checkRange('rangeKeys', options), ({ key }) => freezeOrCopy(key));
   }
 
   /**
@@ -513,8 +540,31 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     });
   }
 
-  #pairOf({ key, value }: Cursor<K, StoredValue>): [K, V] {
-    return [freezeOrCopy(key), this.read(value)];
+  /** Implements find(). `pick` is called BEFORE the entries that are due are expired. */
+  #find<T>(index: string, value: unknown, pick: (key: K) => T): T[] {
+    // Depend on the whole map: a change names only its key, not the index values that it affects.
+    this.ready();
+    const keys = this.indexed().byName(index).find(value);
+    const scan = new ExpiryScan(this.expiry);
+    const found = keys.filter((key) => !this.#skipIfDue(key, scan)).map(pick);
+    scan.expireSkipped();
+    return found;
+  }
+
+  #range<T>(range: KeyRange, pick: (entry: Cursor<K, StoredValue>) => T): KeyIterator<T> {
+    this.ready();
+    const cursor = this.#rangeCursor(range, true);
+    const scan = new ExpiryScan(this.expiry);
+    scan.skipLive(cursor, range.offset ?? 0);
+    const rows = this.#iterate(pick, cursor, scan, range.limit);
+    return Object.assign(rows, { seek: (key: unknown) => cursor.seek(normalizeKey(key)) });
+  }
+
+  /** @param copies The values that have been read, so that the rows of one entry share one copy. */
+  #pairOf({ key, value }: Cursor<K, StoredValue>, copies?: WeakMap<object, V>): [K, V] {
+    const read = copies?.get(value as object) ?? this.read(value);
+    if (read !== value && typeof value === 'object') copies?.set(value as object, read);
+    return [freezeOrCopy(key), read];
   }
 
   #set(key: K, stored: StoredValue, options: ExpiryOptions | undefined): Promise<void> {

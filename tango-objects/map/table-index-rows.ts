@@ -1,163 +1,134 @@
 /**
- * Builds the immutable part of an index on a table, in short steps. The result consists of typed arrays,
- * about 22 bytes per row. The index values are in memory only while the rows are being sorted.
- *
- * Rows are numbered in the order of their entries, and a row's rank is its position in sorted order:
+ * The immutable part of an index on a table, as bytes that threads can share. It has a row for each distinct
+ * index value of each entry. A row's rank is its position in this order:
  *
  *   rank 0                              unsortableFrom                   failedFrom
- *   │ by index value, then by entry     │ values that cannot be sorted   │ the index function threw │
+ *   │ by index value, then by entry     │ by encoded value, then entry   │ the index function threw │
+ *
+ * The bytes exist only in memory. They are a header, the arrays in the order of the fields below, and the
+ * distinct index values. A row needs 12 bytes, and an entry 4.
  */
-import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
+import { decodeValue, encodeToRange } from '../../runtime/objects/values/value-codec.ts';
+import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import type { NumberedEntries } from '../tables/table-access.ts';
-import { FAILED, orderedResult, resultsOf } from './index-values.ts';
-import type { IndexDefinition } from './map-options.ts';
+import { copyBytes } from '../tables/table-layout.ts';
 import { BEFORE_ALL_DEADLINES, NEVER } from './versioned-entries.ts';
 
-/** A table, and the function that converts its stored values for the index functions. */
-export interface IndexedTable<V> {
-  readonly entries: NumberedEntries;
-  decode(stored: unknown): V;
-}
-
-export interface TableIndexRows {
-  /** The entry number of each row, in ascending order. */
-  readonly entries: Uint32Array;
-  /** The hash of each row's encoded index value. */
-  readonly hashes: Uint32Array;
-  /** The first row of each hash bucket, or NO_ROW. The length is a power of two. */
-  readonly buckets: Int32Array;
-  /** The next higher row in the same bucket, or NO_ROW. */
-  readonly next: Int32Array;
-  /** The row at each rank. */
-  readonly sorted: Uint32Array;
-  /** The rank of each row. Rows of one entry whose values compare equal share a rank. */
-  readonly ranks: Uint32Array;
-  readonly unsortableFrom: number;
-  readonly failedFrom: number;
-  /** The earliest and the latest deadline in each block of BLOCK_RANKS ranks. */
-  readonly earliest: Float64Array;
-  readonly latest: Float64Array;
-}
-
-export const NO_ROW = -1;
 /** A range skips whole blocks that are due or not due, so that it is O(log n), as range() promises. */
 export const BLOCK_RANKS = 256;
+/** The rows to handle in one step. table-index.test.ts requires short steps. */
+export const STEP_ROWS_MAX = 1024;
+const HEADER_WORDS = 6;
+const PAGE_BYTES = 64 * 1024;
 
-/** The work in one step: entries to index, and rows to move. table-index.test.ts requires short steps. */
-const STEP_ENTRIES_MAX = 32;
-const STEP_ROWS_MAX = 2048;
-const FNV_OFFSET = 0x811c9dc5;
-const FNV_PRIME = 0x01000193;
+export type BuildSteps<T = void> = Generator<void, T, void>;
 
-type Steps<T> = Generator<void, T, void>;
+export class TableIndexRows {
+  readonly unsortableFrom: number;
+  readonly failedFrom: number;
+  /** The earliest and the latest deadline in each block of BLOCK_RANKS sortable ranks. */
+  readonly earliest: Float64Array;
+  readonly latest: Float64Array;
+  /** The entry number, and the number of the index value, at each rank. */
+  readonly entries: Uint32Array;
+  readonly valueNumbers: Uint32Array;
+  /** The ranks of the entry `e`, in ascending order, are ranks[firstRanks[e]] up to firstRanks[e + 1]. */
+  readonly ranks: Uint32Array;
+  readonly firstRanks: Uint32Array;
+  readonly #valueStarts: Uint32Array;
+  readonly #values: Buffer;
 
-/** Builds the rows of each index. Every entry is decoded once, however many indexes there are. */
-export function* buildIndexRows<K, V>(
-  table: IndexedTable<V>,
-  definitions: readonly IndexDefinition<K, V>[],
-): Steps<TableIndexRows[]> {
-  const { entries } = table;
-  const collectors = definitions.map((definition) => new RowCollector(table, definition));
-  let hasDeadlines = false;
-  for (let entry = 0; entry < entries.size; entry++) {
-    const key = entries.key(entry) as K;
-    const stored = entries.value(entry);
-    hasDeadlines ||= entries.deadline(entry) !== NEVER;
-    for (const collector of collectors) collector.add(entry, key, stored);
-    if (entry % STEP_ENTRIES_MAX === 0) yield;
+  /** Opens the concatenated result of RowWriter.end() in O(1). `byteOffset` must be a multiple of 8. */
+  constructor({ buffer, byteOffset, length }: Uint8Array) {
+    let at = byteOffset;
+    const words = (count: number) => new Uint32Array(buffer, (at += 4 * count) - 4 * count, count);
+    const doubles = (count: number) =>
+      new Float64Array(buffer, (at += 8 * count) - 8 * count, count);
+    const [rowCount, entryCount, valueCount, unsortableFrom, failedFrom] = words(HEADER_WORDS);
+    this.unsortableFrom = unsortableFrom;
+    this.failedFrom = failedFrom;
+    this.earliest = doubles(Math.ceil(unsortableFrom / BLOCK_RANKS));
+    this.latest = doubles(this.earliest.length);
+    this.entries = words(rowCount);
+    this.valueNumbers = words(rowCount);
+    this.ranks = words(rowCount);
+    this.firstRanks = words(entryCount + 1);
+    this.#valueStarts = words(valueCount + 1);
+    this.#values = Buffer.from(buffer, at, byteOffset + length - at);
   }
-  const built: TableIndexRows[] = [];
-  // Remove each collector from the list, so that its values can be freed as soon as it has finished.
-  while (collectors.length > 0) built.push(yield* collectors.shift()!.finish(hasDeadlines));
-  return built;
+
+  /** Returns the first rank of each of the three sections, followed by the number of rows. */
+  get sectionStarts(): number[] {
+    return [0, this.unsortableFrom, this.failedFrom, this.entries.length];
+  }
+
+  /** Decodes the value by which a row is sorted within its section. */
+  valueAt(rank: number): unknown {
+    const number = this.valueNumbers[rank];
+    return decodeValue(this.#values, this.#valueStarts[number], this.#valueStarts[number + 1]);
+  }
 }
 
-/** Returns the FNV-1a hash of an encoded index value, with the high bits mixed into the low bits. */
-export function hashOf(indexValue: ObjectKey): number {
-  let hash = FNV_OFFSET;
-  for (let i = 0; i < indexValue.length; i++)
-    hash = Math.imul(hash ^ indexValue.charCodeAt(i), FNV_PRIME);
-  return (hash ^ (hash >>> 16)) >>> 0;
-}
-
-/** Collects the rows of one index. */
-class RowCollector<K, V> {
-  readonly #table: IndexedTable<V>;
-  readonly #definition: IndexDefinition<K, V>;
+/** Receives the rows of one index in the order of their ranks. */
+export class RowWriter {
   readonly #entries = new NumberList();
-  readonly #hashes = new NumberList();
-  /** The normalized index value of each row, or undefined if the row cannot be sorted. */
-  readonly #values: unknown[] = [];
-  /** Each row is in one of these three lists. */
-  readonly #sortable = new NumberList();
-  readonly #unsortable = new NumberList();
-  readonly #failed = new NumberList();
+  readonly #valueNumbers = new NumberList();
+  readonly #valueStarts = new NumberList();
+  readonly #sectionEnds: number[] = [];
+  readonly #fullPages: Uint8Array[] = [];
+  #page = new Uint8Array(0);
+  #at = 0;
+  #valueBytes = 0;
+  /** The previous row of this section. Its value is undefined if there is none. */
+  #lastValue: unknown;
+  #lastEntry = -1;
 
-  constructor(table: IndexedTable<V>, definition: IndexDefinition<K, V>) {
-    this.#table = table;
-    this.#definition = definition;
-  }
-
-  add(entry: number, key: K, stored: unknown): void {
-    let results: unknown[];
-    let encoded: ObjectKey[];
-    try {
-      results = resultsOf(this.#definition, key, this.#table.decode(stored));
-      encoded = results.map(encodeKey);
-    } catch {
-      // A query runs the function again to report the error.
-      return this.#addRow(this.#failed, entry, FAILED, undefined);
-    }
-    for (let i = 0; i < results.length; i++) {
-      const value = orderedResult(results[i]);
-      this.#addRow(
-        value === undefined ? this.#unsortable : this.#sortable,
-        entry,
-        encoded[i],
-        value,
-      );
-    }
-  }
-
-  *finish(hasDeadlines: boolean): Steps<TableIndexRows> {
-    const entries = this.#entries.view().slice();
-    const hashes = this.#hashes.view().slice();
-    yield;
-    const chains = yield* chainByHash(hashes);
-    const values = this.#values;
-    const sortable = yield* sortRows(this.#sortable.view(), values);
-    const sorted = new Uint32Array(entries.length);
-    const ranks = new Uint32Array(entries.length);
-    let count = 0;
-    const ends: number[] = [];
-    for (const rows of [sortable, this.#unsortable.view(), this.#failed.view()]) {
-      for (let i = 0; i < rows.length; i++) {
-        const row = rows[i];
-        const isRepeated =
-          rows === sortable &&
-          i > 0 &&
-          entries[row] === entries[rows[i - 1]] &&
-          compareKeys(values[row], values[rows[i - 1]]) === 0;
-        if (!isRepeated) sorted[count++] = row;
-        ranks[row] = count - 1;
-        if (i % STEP_ROWS_MAX === 0) yield;
-      }
-      ends.push(count);
-    }
-    const [unsortableFrom, failedFrom] = ends;
-    const deadlines = yield* deadlineBounds(unsortableFrom, (rank) =>
-      hasDeadlines ? this.#table.entries.deadline(entries[sorted[rank]]) : NEVER,
-    );
-    const order = { sorted: sorted.subarray(0, count), ranks, unsortableFrom, failedFrom };
-    return { entries, hashes, ...chains, ...order, ...deadlines };
-  }
-
-  #addRow(list: NumberList, entry: number, indexValue: ObjectKey, value: unknown): void {
-    list.push(this.#values.length);
+  /** Adds a row, unless it equals the previous row. `value` must have been normalized by normalizeKey(). */
+  add(value: unknown, entry: number): void {
+    const last = this.#lastValue;
+    if (last === undefined || (value !== last && compareKeys(value, last) !== 0))
+      this.#addValue(value);
+    else if (entry === this.#lastEntry) return;
+    this.#lastValue = value;
+    this.#lastEntry = entry;
     this.#entries.push(entry);
-    this.#hashes.push(hashOf(indexValue));
-    this.#values.push(value);
+    this.#valueNumbers.push(this.#valueStarts.length - 1);
+  }
+
+  endSection(): void {
+    this.#sectionEnds.push(this.#entries.length);
+    this.#lastValue = undefined;
+  }
+
+  /** Returns the pieces of the index. Call it AFTER the third endSection(). */
+  *end(table: NumberedEntries): BuildSteps<Uint8Array[]> {
+    const entries = this.#entries.view();
+    const [unsortableFrom, failedFrom] = this.#sectionEnds;
+    const valueCount = this.#valueStarts.length;
+    this.#valueStarts.push(this.#valueBytes);
+    const arrays = [
+      Uint32Array.of(entries.length, table.size, valueCount, unsortableFrom, failedFrom, 0),
+      ...(yield* deadlineBounds(table, entries.subarray(0, unsortableFrom))),
+      entries,
+      this.#valueNumbers.view(),
+      ...(yield* ranksByEntry(entries, table.size)),
+      this.#valueStarts.view(),
+    ];
+    const pieces = arrays.map(({ buffer, byteLength }) => new Uint8Array(buffer, 0, byteLength));
+    return [...pieces, ...this.#fullPages, this.#page.subarray(0, this.#at)];
+  }
+
+  #addValue(value: unknown): void {
+    const { bytes, start, end } = encodeToRange(value, 'an index value', Role.VALUE, 0);
+    if (this.#at + end - start > this.#page.length) {
+      this.#fullPages.push(this.#page.subarray(0, this.#at));
+      this.#page = new Uint8Array(Math.max(PAGE_BYTES, end - start));
+      this.#at = 0;
+    }
+    this.#at = copyBytes(bytes, start, end, this.#page, this.#at);
+    this.#valueStarts.push(this.#valueBytes);
+    this.#valueBytes += end - start;
   }
 }
 
@@ -165,73 +136,56 @@ class RowCollector<K, V> {
  * A growing list of 32-bit numbers outside the JavaScript heap. With arrays, the longest step would exceed
  * the time slices that range() promises.
  */
-class NumberList {
+export class NumberList {
+  /** Read-only outside this class. */
+  length = 0;
   #numbers = new Uint32Array(16);
-  #length = 0;
 
   push(number: number): void {
-    if (this.#length === this.#numbers.length) {
-      const larger = new Uint32Array(2 * this.#length);
+    if (this.length === this.#numbers.length) {
+      const larger = new Uint32Array(2 * this.length);
       larger.set(this.#numbers);
       this.#numbers = larger;
     }
-    this.#numbers[this.#length++] = number;
+    this.#numbers[this.length++] = number;
   }
 
   view(): Uint32Array {
-    return this.#numbers.subarray(0, this.#length);
+    return this.#numbers.subarray(0, this.length);
   }
 }
 
-function* chainByHash(hashes: Uint32Array): Steps<Pick<TableIndexRows, 'buckets' | 'next'>> {
-  let length = 1;
-  while (length < hashes.length) length *= 2;
-  const buckets = new Int32Array(length).fill(NO_ROW);
-  const next = new Int32Array(hashes.length);
-  for (let row = hashes.length - 1; row >= 0; row--) {
-    const bucket = hashes[row] & (length - 1);
-    next[row] = buckets[bucket];
-    buckets[bucket] = row;
-    if (row % STEP_ROWS_MAX === 0) yield;
-  }
-  return { buckets, next };
-}
-
-/** Sorts rows by their values with a bottom-up merge sort, which is stable. It overwrites `rows`. */
-function* sortRows(rows: Uint32Array, values: readonly unknown[]): Steps<Uint32Array> {
-  const { length } = rows;
-  let source = rows;
-  let target: Uint32Array = new Uint32Array(length);
-  for (let width = 1; width < length; width *= 2) {
-    for (let from = 0; from < length; from += 2 * width) {
-      const middle = Math.min(from + width, length);
-      const to = Math.min(middle + width, length);
-      for (let at = from, left = from, right = middle; at < to; at++) {
-        const isLeft =
-          right === to ||
-          (left < middle && compareKeys(values[source[left]], values[source[right]]) <= 0);
-        target[at] = source[isLeft ? left++ : right++];
-        if (at % STEP_ROWS_MAX === 0) yield;
-      }
-    }
-    [source, target] = [target, source];
-  }
-  return source;
-}
-
-function* deadlineBounds(
-  count: number,
-  deadlineAt: (rank: number) => number,
-): Steps<Pick<TableIndexRows, 'earliest' | 'latest'>> {
-  const blocks = Math.ceil(count / BLOCK_RANKS);
-  const earliest = new Float64Array(blocks).fill(NEVER);
-  const latest = new Float64Array(blocks).fill(BEFORE_ALL_DEADLINES);
-  for (let rank = 0; rank < count; rank++) {
-    const block = Math.floor(rank / BLOCK_RANKS);
-    const deadline = deadlineAt(rank);
-    earliest[block] = Math.min(earliest[block], deadline);
-    latest[block] = Math.max(latest[block], deadline);
+/** Returns the fields `ranks` and `firstRanks` of TableIndexRows, by a counting sort. */
+function* ranksByEntry(entries: Uint32Array, entryCount: number): BuildSteps<Uint32Array[]> {
+  const firstRanks = new Uint32Array(entryCount + 1);
+  for (let rank = 0; rank < entries.length; rank++) {
+    firstRanks[entries[rank]]++;
     if (rank % STEP_ROWS_MAX === 0) yield;
   }
-  return { earliest, latest };
+  for (let entry = 1; entry <= entryCount; entry++) {
+    firstRanks[entry] += firstRanks[entry - 1];
+    if (entry % STEP_ROWS_MAX === 0) yield;
+  }
+  // Each element is now the end of its entry's ranks. Filling them from the end lowers it to their start.
+  const ranks = new Uint32Array(entries.length);
+  for (let rank = entries.length - 1; rank >= 0; rank--) {
+    ranks[--firstRanks[entries[rank]]] = rank;
+    if (rank % STEP_ROWS_MAX === 0) yield;
+  }
+  return [ranks, firstRanks];
+}
+
+/** Returns the fields `earliest` and `latest` of TableIndexRows. */
+function* deadlineBounds(table: NumberedEntries, entries: Uint32Array): BuildSteps<Float64Array[]> {
+  const blocks = Math.ceil(entries.length / BLOCK_RANKS);
+  const earliest = new Float64Array(blocks).fill(NEVER);
+  const latest = new Float64Array(blocks).fill(BEFORE_ALL_DEADLINES);
+  for (let rank = 0; rank < entries.length; rank++) {
+    const block = Math.floor(rank / BLOCK_RANKS);
+    const deadline = table.deadline(entries[rank]);
+    if (deadline < earliest[block]) earliest[block] = deadline;
+    if (deadline > latest[block]) latest[block] = deadline;
+    if (rank % STEP_ROWS_MAX === 0) yield;
+  }
+  return [earliest, latest];
 }

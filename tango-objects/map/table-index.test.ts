@@ -1,18 +1,22 @@
 /**
- * Compares indexes on a table with indexes that hold every key in memory. The tables are arrays and the clock
+ * Compares indexes on a table with indexes that hold every key in memory. The clock
  * is a number, so that the test controls every deadline. indexed-tables.test.ts uses real maps.
  */
 import { deepStrictEqual } from 'node:assert';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
+import { withoutSharing } from '../../runtime/objects/base/index-memory.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
+import { forReader, toStored } from '../base/stored-value.ts';
 import { compareKeys, normalizeKey } from '../collections/key-order.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
-import type { NumberedEntries } from '../tables/table-access.ts';
+import { EntryTable } from '../tables/entry-table.ts';
+import { overlayOn } from '../tables/overlay-rebase.ts';
+import { EntryTableHooks } from '../tables/table-hooks.ts';
 import {
   ITEM_INDEXES,
   type Item,
@@ -23,8 +27,9 @@ import {
 import { KeyIndexes } from './key-indexes.ts';
 import { checkRange, type KeyRange } from './key-range.ts';
 import { ExpiryScan, type MapExpiry } from './map-expiry.ts';
-import { hashOf } from './table-index-rows.ts';
-import { mapCursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
+import type { IndexDefinition } from './map-options.ts';
+import { isRanked } from './ranked-cursor.ts';
+import { NEVER, type VersionedEntries } from './versioned-entries.ts';
 
 const tableIndex = suite('table index');
 const RUNS = amount('RUNS', { short: 3, long: 18 });
@@ -33,24 +38,23 @@ const TIMES = 100;
 
 type Entries = VersionedEntries<number, unknown>;
 
-/** Copies the entries into a table that counts how many values are read from it. */
-function tableOf(entries: Entries): NumberedEntries & { reads: number } {
-  const rows = [
-    ...mapCursor(entries.cursor(), ({ key, value, deadline }) => ({ key, value, deadline })),
-  ];
-  const numbers = new Map<unknown, number>(rows.map(({ key }, entry) => [key, entry]));
-  return {
-    reads: 0,
-    size: rows.length,
-    find: (key) => numbers.get(key) ?? -1,
-    key: (entry) => rows[entry].key,
-    value(entry) {
-      this.reads++;
-      return rows[entry].value;
-    },
-    version: () => 0,
-    deadline: (entry) => rows[entry].deadline,
+/** Stores the entries in a new table, with the indexes that a rebase would build on it. */
+function tabled<V>(
+  from: Entries,
+  definitions: Record<string, IndexDefinition<number, V>>,
+  previous?: KeyIndexes<number, V>,
+) {
+  const { pieces } = new EntryTableHooks({ entries: () => from, replace() {} }).freezeTable();
+  const table = new EntryTable(new Uint8Array(Buffer.concat([...pieces])));
+  const entries: Entries = overlayOn(from.createEmpty(), table);
+  const counts = { reads: 0 };
+  const decode = (stored: unknown): V => {
+    counts.reads++;
+    return forReader(stored) as V;
   };
+  const compare = isRanked(from) ? compareKeys : undefined;
+  const indexes = new KeyIndexes(definitions, { entries, decode, hasCodec: false, compare });
+  return { entries, indexes, counts, steps: indexes.load(withoutSharing, previous, true) };
 }
 
 /** Queries the indexes as a map does at the time `now`. */
@@ -66,7 +70,7 @@ function scannerOf<V>(indexes: KeyIndexes<number, V>, now = 0) {
       scan.skipLive(cursor, range.offset ?? 0);
       let rest = range.limit ?? Number.POSITIVE_INFINITY;
       const rows = new LazyIterator<[number, unknown]>(() =>
-        rest-- > 0 && scan.advance(cursor) ? [cursor.key, cursor.value] : END,
+        rest-- > 0 && scan.advance(cursor) ? [cursor.key, forReader(cursor.value)] : END,
       );
       return Object.assign(rows, { seek: (key: unknown) => cursor.seek(normalizeKey(key)) });
     },
@@ -74,10 +78,21 @@ function scannerOf<V>(indexes: KeyIndexes<number, V>, now = 0) {
 }
 
 function run(isSorted: boolean, random: Random, keys: number): void {
-  const entries: Entries = isSorted ? new SortedEntries() : new KeyedMap();
-  const newIndexes = () =>
-    new KeyIndexes<number, Item>(ITEM_INDEXES, entries, isSorted ? compareKeys : undefined);
-  const both = [newIndexes(), newIndexes()];
+  const model: Entries = isSorted ? new SortedEntries() : new KeyedMap();
+  const [decode, compare] = [
+    (stored: unknown) => forReader(stored) as Item,
+    isSorted ? compareKeys : undefined,
+  ];
+  const expected = new KeyIndexes(ITEM_INDEXES, {
+    entries: model,
+    decode,
+    hasCodec: false,
+    compare,
+  });
+  let actual = tabled(model, ITEM_INDEXES);
+  Array.from(actual.steps);
+  const parts = () => [{ entries: model, indexes: expected }, actual];
+  let version = 0;
   // In half of the runs, deadlines follow one of the indexes, so that whole blocks are due together.
   const areDeadlinesOrdered = random.chance(0.5);
   const deadlineOf = ({ size }: Item): number => {
@@ -86,17 +101,28 @@ function run(isSorted: boolean, random: Random, keys: number): void {
   };
   const set = (key: number): void => {
     const item = randomItem(random, 1 / keys);
-    entries.set(key, item, 0, deadlineOf(item));
-    for (const indexes of both) indexes.set(key, () => item);
+    const deadline = deadlineOf(item);
+    version++;
+    for (const { entries, indexes } of parts()) {
+      entries.set(key, toStored(item), version, deadline);
+      indexes.set(key, () => item);
+    }
   };
   const remove = (key: number): void => {
-    entries.delete(key);
-    for (const indexes of both) indexes.delete(key);
+    for (const part of parts()) for (const one of [part.entries, part.indexes]) one.delete(key);
+  };
+  const touch = (key: number, deadline: number): void => {
+    for (const { entries, indexes } of parts()) {
+      entries.set(key, entries.get(key), entries.version(key)!, deadline);
+      indexes.touch(key);
+    }
   };
   const rebase = (): void => {
-    both[0] = newIndexes();
-    Array.from(both[0].load({ entries: tableOf(entries), decode: (stored) => stored as Item }));
+    // Without the previous indexes, nothing is merged, and changes are not tracked until the next query.
+    actual = tabled(actual.entries, ITEM_INDEXES, random.chance(0.7) ? actual.indexes : undefined);
+    Array.from(actual.steps);
   };
+  const all = () => parts().flatMap(({ entries, indexes }) => [entries, indexes]);
   for (let i = 0; i < 2 * keys; i++) set(random.below(keys));
   rebase();
   const scopes: Undo[][] = [];
@@ -106,25 +132,23 @@ function run(isSorted: boolean, random: Random, keys: number): void {
     const what = random.below(100);
     if (what < 30) set(key);
     else if (what < 38) remove(key);
-    else if (what < 40) {
-      for (const found of scannerOf(both[1]).find('size', key % TIMES)) remove(found);
-    } else if (what < 46 && entries.has(key)) {
-      entries.set(key, entries.get(key), 0, random.below(TIMES));
-      for (const indexes of both) indexes.touch(key);
-    } else if (what < 50) scopes.push([entries, ...both].map((part) => part.tryOut()));
+    else if (what < 40)
+      for (const found of scannerOf(expected).find('size', key % TIMES)) remove(found);
+    else if (what < 46 && model.has(key)) touch(key, random.below(TIMES));
+    else if (what < 50) scopes.push(all().map((part) => part.tryOut()));
     else if (what < 57) for (const undo of scopes.pop() ?? []) undo();
     else if (what < 59 && scopes.length > 1) for (const undo of scopes.pop()!) undo.keep!();
-    else if (what < 60 && scopes.length > 0) for (const part of [entries, ...both]) part.clear();
-    else if (what < 62 && scopes.length === 0) rebase();
+    else if (what < 60 && scopes.length > 0) for (const part of all()) part.clear();
+    else if (what < 66 && scopes.length === 0) rebase();
     else {
       const query = randomQuery(random);
       const now = random.chance(0.3) ? -1 : random.below(TIMES);
-      const [actual, expected] = both.map((indexes) => query(scannerOf(indexes, now)));
-      if (random.chance(0.2)) readers.push([actual, expected]);
-      else deepStrictEqual(actual(), expected(), `step=${step}`);
+      const [wanted, found] = parts().map(({ indexes }) => query(scannerOf(indexes, now)));
+      if (random.chance(0.2)) readers.push([found, wanted]);
+      else deepStrictEqual(found(), wanted(), `step=${step}`);
     }
   }
-  for (const [actual, expected] of readers) deepStrictEqual(actual(), expected());
+  for (const [found, wanted] of readers) deepStrictEqual(found(), wanted());
 }
 
 for (const kind of ['insertion', 'key']) {
@@ -142,42 +166,39 @@ for (const kind of ['insertion', 'key']) {
 /** Indexes the values by `of`, under the keys 0, 1, 2 and so on. */
 function indexed<V>(values: readonly V[], of: (value: V) => unknown = (value) => value) {
   const entries = new KeyedMap<number, unknown>();
-  for (const [key, value] of values.entries()) entries.set(key, value);
-  const table = tableOf(entries);
-  const indexes = new KeyIndexes<number, V>({ of }, entries);
-  const steps = indexes.load({ entries: table, decode: (stored) => stored as V });
-  return { table, indexes, steps, scanner: scannerOf(indexes) };
+  for (const [key, value] of values.entries()) entries.set(key, value, 1, NEVER);
+  const result = tabled(entries, { of });
+  return { ...result, scanner: scannerOf(result.indexes) };
 }
 
-tableIndex('builds in short steps, and then reads O(log n) entries per query', () => {
+tableIndex('builds in short steps, and then runs no index function for a query', () => {
   const size = 2 ** 13;
-  const { table, indexes, steps, scanner } = indexed(
+  const { counts, entries, indexes, steps, scanner } = indexed(
     Array.from({ length: size }, (_, i) => (i * 5) % size),
   );
   for (const _ of steps) {
-    assert.ok(table.reads <= 32, 'a step reads few entries');
-    table.reads = 0;
+    assert.ok(counts.reads <= 32, 'a step reads few entries');
+    counts.reads = 0;
   }
-  for (let key = 0; key < size; key += 2) indexes.delete(key);
+  for (let key = 0; key < size; key += 2) for (const part of [entries, indexes]) part.delete(key);
   assert.is(scanner.count({ index: 'of', gte: 1000, lt: 7000 }), 3000);
   assert.equal([...scanner.range({ index: 'of', offset: 2002, limit: 1 })], [[801, 4005]]);
   assert.equal(scanner.find('of', 5), [1]);
-  assert.ok(table.reads <= 2 * 14 + 2, `reads=${table.reads}`);
+  assert.is(counts.reads, 0);
 });
 
-tableIndex('distinguishes index values that have the same hash', () => {
-  const seen = new Map<number, string>();
-  const random = new Random(1);
-  let text = '';
-  let hash = hashOf('s');
-  while ((seen.get(hash) ?? text) === text) {
-    seen.set(hash, text);
-    text = random.word().toString(36);
-    hash = hashOf(`s${text}`);
-  }
-  const { steps, scanner } = indexed([text, seen.get(hash)]);
+tableIndex('the index on the next table decodes only the changed entries', () => {
+  const { entries, indexes, steps } = indexed(Array.from({ length: 1000 }, (_, i) => i));
   Array.from(steps);
-  assert.equal(scanner.find('of', text), [0]);
+  entries.set(7, 999, 2, NEVER);
+  entries.delete(3);
+  const next = tabled(entries, { of: (value: number) => value }, indexes);
+  Array.from(next.steps);
+  assert.is(next.counts.reads, 1);
+  assert.equal(
+    [3, 4, 7, 999].map((value) => scannerOf(next.indexes).find('of', value)),
+    [[], [4], [], [7, 999]],
+  );
 });
 
 tableIndex("reports an index function's error until its entry is deleted", () => {

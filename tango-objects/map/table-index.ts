@@ -1,24 +1,19 @@
 /**
- * The part of an index that covers a table. It holds entry numbers only. To compare a row's index value, it
- * decodes the entry and runs the index function again. When an entry changes, its rows are masked here, and
- * MapIndex holds the entry's new rows.
+ * The part of an index that covers a table. When an entry changes, its rows are masked here, and MapIndex
+ * holds the entry's new rows.
  */
 
-import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
+import type { ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { countWhile } from '../collections/count-while.ts';
+import { compareKeys, containsBytes } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
-import {
-  type IndexRow,
-  type IndexValues,
-  indexValuesOf,
-  orderedResult,
-  resultsOf,
-} from './index-values.ts';
+import { type IndexRow, type IndexValues, indexValuesOf, orderedValue } from './index-values.ts';
 import { FULL_RANGE } from './key-range.ts';
 import type { IndexDefinition } from './map-options.ts';
 import { RangeCursor } from './range-cursor.ts';
-import { hashOf, type IndexedTable, NO_ROW, type TableIndexRows } from './table-index-rows.ts';
+import type { IndexedTable } from './table-index-builder.ts';
+import type { TableIndexRows } from './table-index-rows.ts';
 import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
 
 export class TableIndex<K, V = unknown> {
@@ -36,27 +31,32 @@ export class TableIndex<K, V = unknown> {
 
   /** Masks or unmasks all rows of an entry. */
   setMasked(entry: number, isMasked: boolean): void {
-    const { entries, ranks } = this.rows;
-    const first = countWhile(entries.length, (row) => entries[row] < entry);
-    for (let row = first; row < entries.length && entries[row] === entry; row++) {
-      if (isMasked) this.#masked.set(ranks[row], undefined, 0);
-      else this.#masked.delete(ranks[row]);
+    const { ranks, firstRanks } = this.rows;
+    for (let i = firstRanks[entry]; i < firstRanks[entry + 1]; i++) {
+      if (isMasked) this.#masked.set(ranks[i], undefined, 0);
+      else this.#masked.delete(ranks[i]);
     }
   }
 
-  /** Returns the keys that have this index value and are not masked, in the table's order. */
+  /** Returns the rows that have this index value and are not masked, in the table's order. */
   find(indexValue: ObjectKey): IndexRow<K>[] {
-    const { entries, hashes, buckets, next, ranks } = this.rows;
-    const hash = hashOf(indexValue);
-    const found: IndexRow<K>[] = [];
-    for (let row = buckets[hash & (buckets.length - 1)]; row !== NO_ROW; row = next[row]) {
-      if (hashes[row] !== hash || this.#masked.has(ranks[row])) continue;
-      // each() may have returned the value several times.
-      if (entries[row] === found.at(-1)?.order) continue;
-      const candidate = new TableRow(this, row);
-      if (encodeKey(candidate.result()) === indexValue) found.push(candidate);
-    }
-    return found;
+    const { rows } = this;
+    const sortable = orderedValue(indexValue);
+    const wanted = sortable === undefined ? indexValue : sortable;
+    const [from, to] = rows.sectionStarts.slice(sortable === undefined ? 1 : 0);
+    const first =
+      from + countWhile(to - from, (i) => compareKeys(rows.valueAt(from + i), wanted) < 0);
+    if (first === to || compareKeys(rows.valueAt(first), wanted) !== 0) return [];
+    const found: TableRow<K, V>[] = [];
+    for (
+      let rank = first;
+      rank < to && rows.valueNumbers[rank] === rows.valueNumbers[first];
+      rank++
+    )
+      if (!this.#masked.has(rank)) found.push(this.rowAt(rank));
+    if (!containsBytes(wanted)) return found;
+    // A Buffer and a Uint8Array with the same bytes are equal in a range, but not for find().
+    return found.filter((row) => [row.indexValues()].flat().includes(indexValue));
   }
 
   /** @param outlivesChanges Whether the result may be used after the map has changed. */
@@ -65,16 +65,16 @@ export class TableIndex<K, V = unknown> {
   }
 
   rowAt(rank: number): TableRow<K, V> {
-    return new TableRow(this, this.rows.sorted[rank]);
+    return new TableRow(this, rank);
   }
 
   deadlineAt(rank: number): number {
-    return this.table.entries.deadline(this.rows.entries[this.rows.sorted[rank]]);
+    return this.table.entries.deadline(this.rows.entries[rank]);
   }
 
   /** Returns a row that is not masked and whose index function threw, if there is one. */
   firstFailed(): TableRow<K, V> | undefined {
-    return this.#firstLive(this.rows.failedFrom, this.rows.sorted.length);
+    return this.#firstLive(this.rows.failedFrom, this.rows.entries.length);
   }
 
   /** Returns a row that is not masked and whose value cannot be sorted, if there is one. */
@@ -90,49 +90,32 @@ export class TableIndex<K, V = unknown> {
   }
 }
 
-/** One row of a TableIndex. It decodes each part of the entry on first use. */
+/** One row of a TableIndex. It decodes its key and its index value on first use. */
 export class TableRow<K, V = unknown> implements IndexRow<K> {
   readonly order: number;
   readonly #index: TableIndex<K, V>;
-  readonly #row: number;
+  readonly #rank: number;
   #key: K | undefined;
-  #stored: unknown;
   #value: unknown;
 
-  constructor(index: TableIndex<K, V>, row: number) {
-    this.order = index.rows.entries[row];
+  constructor(index: TableIndex<K, V>, rank: number) {
+    this.order = index.rows.entries[rank];
     this.#index = index;
-    this.#row = row;
+    this.#rank = rank;
   }
 
   get key(): K {
     return (this.#key ??= this.#index.table.entries.key(this.order) as K);
   }
 
-  /** The entry's stored value. */
-  get stored(): unknown {
-    return (this.#stored ??= this.#index.table.entries.value(this.order));
-  }
-
   get value(): unknown {
-    return (this.#value ??= orderedResult(this.result()));
-  }
-
-  /**
-   * Runs the index function, and returns the result that this row stands for. Returns null if the function is
-   * not pure and now has fewer results.
-   */
-  result(): unknown {
-    const { table, definition, rows } = this.#index;
-    let first = this.#row;
-    while (first > 0 && rows.entries[first - 1] === this.order) first--;
-    return resultsOf(definition, this.key, table.decode(this.stored))[this.#row - first] ?? null;
+    return (this.#value ??= this.#index.rows.valueAt(this.#rank));
   }
 
   /** Runs the index function, and returns all its encoded results or its error. */
   indexValues(): IndexValues {
     const { table, definition } = this.#index;
-    return indexValuesOf(definition, this.key, () => table.decode(this.stored));
+    return indexValuesOf(definition, this.key, () => table.decode(table.entries.value(this.order)));
   }
 }
 

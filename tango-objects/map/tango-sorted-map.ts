@@ -18,6 +18,7 @@ import {
   checkRange,
   FULL_RANGE,
   type IndexRangeOptions,
+  type KeyIterator,
   type KeyRange,
   type RangeIterator,
   type RangeOptions,
@@ -73,6 +74,7 @@ export class TangoSortedMap<
     super(binding, new SortedEntries<K, unknown>(), compareKeys);
     this.#time = binding.time;
     this.builtInApply = sortedMapApply;
+    this.builtInHasEffect = sortedMapHasEffect;
   }
 
   get #sorted(): RankedEntries<K, unknown> {
@@ -97,6 +99,18 @@ export class TangoSortedMap<
   ): RangeIterator<K, V> {
     if (hasSurplus(arguments, 1)) throw surplusError('range', arguments, 1);
     return super.range(options as IndexRangeOptions);
+  }
+
+  /**
+   * Like {@link range}, but iterates only over the keys, so that no value is decoded.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
+   */
+  override rangeKeys<N extends string>(
+    options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
+  ): KeyIterator<K> {
+    if (hasSurplus(arguments, 1)) throw surplusError('rangeKeys', arguments, 1);
+    return super.rangeKeys(options as IndexRangeOptions);
   }
 
   /**
@@ -298,3 +312,4 @@ function canonicalKeys(keys: Keys | undefined): Keys | undefined {
 
 /** Defined outside the class, because the bundler renames a class that refers to itself. */
 const sortedMapApply: unknown = Reflect.get(TangoSortedMap.prototype, 'apply');
+const sortedMapHasEffect: unknown = Reflect.get(TangoSortedMap.prototype, 'hasEffect');

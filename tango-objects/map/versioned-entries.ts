@@ -44,11 +44,8 @@ export interface VersionedEntries<K, V> {
   createEmpty(): HeapEntries<K, V>;
 }
 
-/** Entries that are all decoded: a KeyedMap for an unsorted map, and SortedEntries for a sorted map. */
-export interface HeapEntries<K, V> extends VersionedEntries<K, V> {
-  /** Returns an entry at about this fraction, in [0, 1), of the order. The collection must not be empty. */
-  sample(fraction: number): [key: K, value: V];
-}
+/** Entries that are not in a table: a KeyedMap for an unsorted map, and SortedEntries for a sorted map. */
+export type HeapEntries<K, V> = VersionedEntries<K, V>;
 
 /** Yields `pick(entry)` for every entry, including the entries that are due. */
 export function* mapCursor<K, V, T>(

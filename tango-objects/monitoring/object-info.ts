@@ -1,10 +1,12 @@
 /** Implements `tango.objects()`, which lists the objects and their sizes. */
 
 import { TangoError } from '../../common/tango-error.ts';
+import { TABLE_DIGEST } from '../../runtime/objects/base/object-state.ts';
 import { containerName, UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { listObjects } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
+import { lastSections } from '../../runtime/objects/playback/checkpoints-in-log.ts';
 import { isCorrupt } from '../../runtime/objects/records/change-errors.ts';
 import type { ObjectId } from '../../runtime/objects/records/record.ts';
 import type { StateSizes } from '../../runtime/stats/state-sizes.ts';
@@ -17,16 +19,18 @@ export interface ObjectInfo {
   readonly object: string;
   /** The object's type, as in an export: for example `map`, `jobs`, or the `typeName` of your own class. */
   readonly class: string;
-  /**
-   * The size in bytes that the object's state would have in a checkpoint, as last measured. It is 0 if the
-   * object has not been measured yet.
-   */
+  /** The size in bytes that the object's state would have in a checkpoint. */
   readonly bytes: number;
   /**
    * The current number of entries, values, nodes, ledgers or jobs. Present only for a built-in type that
    * has elements, and only if the object is open in this thread.
    */
   readonly elements?: number;
+  /**
+   * Present only if the newest checkpoint stores the object as a table, which the threads of a process share.
+   * Otherwise each thread that opens the object has a copy of its own. See docs/operations/memory.md.
+   */
+  readonly shared?: true;
 }
 
 export async function objectInfos(
@@ -35,12 +39,18 @@ export async function objectInfos(
 ): Promise<ObjectInfo[]> {
   await context.sync();
   context.openState.check();
-  const { bytes } = await sizes.read();
+  const { bytes } = await sizes.readExactly();
+  const sections = await context.run(lastSections(context.client, context.playback.loader));
   const objects = listObjects(context).filter((object) => !isHidden(object));
   return objects.map(({ id, name, type }) => {
     const info = { object: name, class: type, bytes: bytes.get(id) ?? 0 };
     const elements = readIfAvailable(() => elementsOf(openView(context, id)));
-    return elements === undefined ? info : { ...info, elements };
+    const isShared = sections.get(id)?.digest === TABLE_DIGEST;
+    return {
+      ...info,
+      ...(elements !== undefined && { elements }),
+      ...(isShared && { shared: true }),
+    };
   });
 }
 

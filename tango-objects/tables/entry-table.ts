@@ -91,6 +91,15 @@ export class EntryTable implements NumberedEntries {
     throw damaged(bytes.length);
   }
 
+  findSame(other: NumberedEntries, entry: number, likely: number): number {
+    const key = other.encodedKey(entry);
+    if (likely >= this.size) return this.findEncoded(key);
+    let at = this.keyStart(likely);
+    let i = key.start;
+    while (i < key.end && this.bytes[at++] === key.bytes[i]) i++;
+    return i === key.end ? likely : this.findEncoded(key);
+  }
+
   /** A key never moves the window, so the result of reading only the keys retains no values. */
   key(entry: number, window?: TextWindow): unknown {
     const { bytes } = this;
@@ -125,6 +134,10 @@ export class EntryTable implements NumberedEntries {
     if (this.earliest === NEVER || this.bytes[this.starts[entry]] < layout.HAS_DEADLINE)
       return NEVER;
     return this.bytes.readDoubleLE(this.starts[entry + 1] - layout.DEADLINE_BYTES);
+  }
+
+  entryBytes(entry: number): number {
+    return this.starts[entry + 1] - this.starts[entry];
   }
 
   encodedKey(entry: number): EncodedBytes {

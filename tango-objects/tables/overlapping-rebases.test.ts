@@ -2,7 +2,10 @@
 import { deepStrictEqual } from 'node:assert';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { withoutSharing } from '../../runtime/objects/base/index-memory.ts';
+import type { Steps } from '../../runtime/objects/base/table-state.ts';
 import { until } from '../../shared-memory/testing/within.ts';
+import { contentOf } from '../base/stored-value.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { mapCursor, NEVER } from '../map/versioned-entries.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
@@ -33,13 +36,13 @@ class View {
   }
 
   /** Returns the steps of a rebase that begins now. */
-  mark(hasTable: boolean): Iterable<void> {
+  mark(hasTable: boolean): Steps {
     const table = new Uint8Array(Buffer.concat([...this.hooks.freezeTable().pieces]));
-    return this.hooks.startRebase().onto(hasTable ? table : undefined);
+    return this.hooks.startRebase().onto(hasTable ? table : undefined, withoutSharing);
   }
 
   pairs(): number[][] {
-    return [...mapCursor(this.entries.cursor(), ({ key, value }) => [key, value])];
+    return [...mapCursor(this.entries.cursor(), ({ key, value }) => [key, contentOf(value)])];
   }
 }
 

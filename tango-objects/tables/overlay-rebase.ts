@@ -2,7 +2,7 @@
  * Moves a view onto the state that a checkpoint has stored. The view records its changes from the mark on.
  * They are applied again to new entries, which then replace the view's entries in one step.
  */
-import type { Rebase } from '../../runtime/objects/base/table-state.ts';
+import type { Rebase, ShareIndexes, Steps } from '../../runtime/objects/base/table-state.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
@@ -11,6 +11,7 @@ import { BEFORE_ALL_DEADLINES, type Cursor, type HeapEntries } from '../map/vers
 import { EntryTable } from './entry-table.ts';
 import { MergedCursor, MergedKeys } from './merged-cursor.ts';
 import { type Change, ChangeRecorder, Overlay } from './overlay.ts';
+import { unpacked } from './packed-rows.ts';
 import { DELETED, type IndexBuilder, type ViewEntries } from './table-access.ts';
 
 /** The object that owns the entries. They are a plain collection while it is small, and else an Overlay. */
@@ -38,26 +39,25 @@ export class OverlayRebase<K, V> implements Rebase {
   readonly #host: TableHost<K, V>;
   /** Attached to the view's entries until the rebase is over. An earlier rebase moves it to new entries. */
   readonly #recorder = new ChangeRecorder<K>();
-  /** The entries at the mark, in case the checkpoint stores no table. Undefined for a plain collection. */
+  /** The entries at the mark, in case the checkpoint stores no table. */
   #atMark: Cursor<K, V> | undefined;
 
   constructor(host: TableHost<K, V>) {
     this.#host = host;
-    const entries = host.entries();
-    if (entries instanceof Overlay) this.#atMark = entries.cursor();
+    this.#atMark = host.entries().cursor();
     attach(host, this.#recorder);
   }
 
-  *onto(table: Uint8Array | undefined): Iterable<void> {
+  *onto(table: Uint8Array | undefined, share: ShareIndexes): Steps {
     const host = this.#host;
     const old = this.#recording();
-    if (old === undefined || (table === undefined && old.isWrapper)) return;
+    if (old === undefined) return;
     const empty = old.createEmpty();
     const next = table === undefined ? empty : overlayOn(empty, new EntryTable(table));
     if (table === undefined) yield* fill(next, this.#atMark!);
     this.#atMark = undefined;
     const builder = host.indexBuilder?.(next);
-    yield* builder?.build() ?? [];
+    if (builder !== undefined) yield* builder.build(share);
     yield* catchUp(this.#recorder, next, builder);
     // Do not yield between catching up and the switch. An open undo scope refers to the old entries.
     if (this.#recording() !== old || old.isSpeculating) return;
@@ -119,7 +119,7 @@ function* catchUp<K, V>(
 
 function* fill<K, V>(next: ViewEntries<K, V>, cursor: Cursor<K, V>): Iterable<void> {
   for (let count = 1; cursor.advance(BEFORE_ALL_DEADLINES); count++) {
-    next.set(cursor.key, cursor.value, cursor.version, cursor.deadline);
+    next.set(cursor.key, unpacked(cursor.value) as V, cursor.version, cursor.deadline);
     if (count % STEP_ITEMS_MAX === 0) yield;
   }
 }
@@ -137,7 +137,7 @@ function replay<K, V>(
       const { key, row } = change;
       if (row === DELETED) next.delete(key);
       else if (next instanceof Overlay) next.setRow(key, row);
-      else next.set(key, row.value as V, row.version, row.deadline);
+      else next.set(key, unpacked(row.value) as V, row.version, row.deadline);
       builder?.changed(key);
       return NO_STEPS;
     }

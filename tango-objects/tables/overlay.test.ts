@@ -3,10 +3,11 @@ import { deepStrictEqual } from 'node:assert';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
-import type { Rebase } from '../../runtime/objects/base/table-state.ts';
+import { withoutSharing } from '../../runtime/objects/base/index-memory.ts';
+import type { Rebase, Steps } from '../../runtime/objects/base/table-state.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
-import { toStored } from '../base/stored-value.ts';
+import { contentOf, toStored } from '../base/stored-value.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import { KeyedMap, keyIdOf } from '../collections/keyed-map.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
@@ -32,7 +33,7 @@ type AnyCursor = Cursor<unknown, unknown>;
 function rowsOf(cursor: AnyCursor, now = -1, max = Number.POSITIVE_INFINITY): unknown[][] {
   const rows = [];
   while (rows.length < max && cursor.advance(now))
-    rows.push([cursor.key, cursor.value, cursor.version, cursor.deadline]);
+    rows.push([cursor.key, contentOf(cursor.value), cursor.version, cursor.deadline]);
   return rows;
 }
 
@@ -61,7 +62,7 @@ class Comparison {
   readonly #hooks: EntryTableHooks<unknown, unknown>;
   readonly #scopes: [Undo, Undo][] = [];
   readonly #oldCursors: [AnyCursor, AnyCursor][] = [];
-  #checkpoint: Iterator<void> | undefined;
+  #checkpoint: Steps | undefined;
   #rebase: Rebase | undefined;
   switches = 0;
 
@@ -105,7 +106,7 @@ class Comparison {
     const read = (of: Entries) => [
       of.size,
       of.has(key),
-      of.get(key),
+      contentOf(of.get(key)),
       of.version(key),
       of.deadline(key),
     ];
@@ -166,14 +167,14 @@ class Comparison {
   }
 
   /** Does what the runtime does. Changes are applied between the steps. */
-  *#checkpointSteps(): Iterator<void> {
+  *#checkpointSteps(): Steps {
     const hooks = this.#hooks;
-    assert.is(hooks.stateBytes() > 0, this.#model.size > 0);
+    assert.is(hooks.countBytes(1) > 0, this.#model.size > 0);
     const rebase = (this.#rebase = hooks.startRebase());
     const pieces = [];
     for (const piece of hooks.freezeTable().pieces) yield void pieces.push(piece);
     const table = new Uint8Array(Buffer.concat(pieces));
-    yield* rebase.onto(this.#random.chance(0.85) ? table : undefined);
+    yield* rebase.onto(this.#random.chance(0.85) ? table : undefined, withoutSharing);
     rebase.cancel();
     for (let i = this.#random.below(60); i > 0; i--) yield;
   }

@@ -7,7 +7,6 @@ import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { TextWindow } from '../../runtime/objects/values/text-window.ts';
 import { encodeToRange } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
 import { isRanked } from '../map/ranked-cursor.ts';
 import { type Cursor, type HeapEntries, NEVER } from '../map/versioned-entries.ts';
 import type { EntryTable } from './entry-table.ts';
@@ -88,21 +87,24 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
     const entry = this.#entryToChange(key);
     if (entry < 0 || this.#scopes > 0 || !RowPacker.isWorthPacking(value))
       return this.setRow(key, { value, version, deadline }, entry);
-    this.#overwrite(entry, encodeToRange(value, 'a value', Role.VALUE, 0), version, deadline);
+    const encoded = encodeToRange(value, 'a value', Role.VALUE, 0);
+    this.setPacked(
+      this.#packer.pack(this.rows!.table.encodedKey(entry), encoded, version, deadline),
+      entry,
+    );
   }
 
   /**
-   * Like set() without a deadline, but decodes nothing. Returns false, and changes nothing, unless the key
-   * has a live entry in the table. The bytes are copied.
+   * Like set() outside speculation, for a row whose key is encoded as in a table. Decodes the key only if it
+   * has no live entry in the table.
    */
-  tryOverwrite(key: EncodedBytes, value: EncodedBytes, version: number): boolean {
-    const entry = this.rows?.table.findEncoded(key) ?? -1;
-    if (entry < 0 || this.#scopes > 0 || this.rows!.row(entry) === DELETED) return false;
-    this.#overwrite(entry, value, version, NEVER);
-    return true;
+  setPacked(row: PackedRow, entry = this.rows?.table.findEncoded(row.encodedKey) ?? -1): void {
+    if (entry >= 0 && this.rows!.row(entry) !== DELETED) this.rows!.overwrite(entry, row);
+    else this.added.set(row.key as K, row as V, row.version, row.deadline);
+    for (const recorder of this.recorders) recorder.addPacked(row);
   }
 
-  /** Like set(), but does not decode the row's value if the key is in the table. */
+  /** Like set(), but does not pack the value. */
   setRow(key: K, row: Row, entry = this.#entryToChange(key)): void {
     if (entry < 0) this.added.set(key, row.value as V, row.version, row.deadline);
     else this.rows!.overwrite(entry, row);
@@ -155,13 +157,6 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
 
   protected record(change: Change<K>): void {
     if (this.#scopes === 0) for (const recorder of this.recorders) recorder.add(change);
-  }
-
-  #overwrite(entry: number, value: EncodedBytes, version: number, deadline: number): void {
-    const rows = this.rows!;
-    const row = this.#packer.pack(rows.table.encodedKey(entry), value, version, deadline);
-    rows.overwrite(entry, row);
-    for (const recorder of this.recorders) recorder.addPacked(row);
   }
 
   /** Returns the key's entry number, or -1 if the key has no live entry in the table. */
@@ -239,7 +234,7 @@ class HotEntries {
     const cached = isObject ? this.#byNumber.get(entry) : undefined;
     if (cached !== undefined) return cached;
     const found = new FoundEntry(entry);
-    if (!this.#admit(table.starts[entry + 1] - table.starts[entry] + ENTRY_BYTES)) return found;
+    if (!this.#admit(table.entryBytes(entry) + ENTRY_BYTES)) return found;
     if (isObject) this.#byNumber.set(entry, found);
     else this.#byKey.set(key, found);
     return found;
@@ -327,7 +322,7 @@ export type Change<K> =
   | { readonly kind: 'ranks'; readonly from: number; readonly to: number }
   | { readonly kind: 'clear' };
 
-/** Consecutive overwrites whose rows fill [start, end) of a page. The rows contain their keys. */
+/** Consecutive changes whose rows fill [start, end) of a page. The rows contain their keys. */
 interface PackedRun {
   readonly kind: 'run';
   readonly page: RowPage;

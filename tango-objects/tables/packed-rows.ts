@@ -1,5 +1,6 @@
 /**
- * Stores the overwritten entries of a table as bytes, many to a page, so that they need no heap objects.
+ * Stores the changed entries of a large map as bytes, many to a page. A value is copied from the log and
+ * into the next table without being decoded. An overwritten entry of a table needs no heap object at all.
  * Under steady overwrites, V8 would otherwise copy and mark several objects for each entry, and its helper
  * threads would take the cores from the application's threads. The gain shows in
  * `tangolog bench large-maps --full`, row "overwrites, writer pause".
@@ -10,7 +11,7 @@
  */
 import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
-import { contentOf, toStored } from '../base/stored-value.ts';
+import { contentOf, forReader, toStored, Wrapped } from '../base/stored-value.ts';
 import type { Row } from './table-access.ts';
 import { copyBytes } from './table-layout.ts';
 
@@ -34,13 +35,17 @@ export class RowPage {
   }
 }
 
-/** Reads one row of a page. To keep the row without this object, keep `page` and `start`. */
-export class PackedRow implements Row {
+/**
+ * Reads one row of a page, and also serves as the row's stored value. To keep the row without this object,
+ * keep `page` and `start`.
+ */
+export class PackedRow extends Wrapped<unknown> implements Row {
   readonly page: RowPage;
   readonly start: number;
   #decoded: unknown;
 
   constructor(page: RowPage, start: number) {
+    super();
     this.page = page;
     this.start = start;
   }
@@ -59,12 +64,16 @@ export class PackedRow implements Row {
     return decodeValue(this.page.bytes, this.start + HEADER_BYTES, this.#keyEnd());
   }
 
+  get encodedKey(): EncodedBytes {
+    return { bytes: this.page.bytes, start: this.start + HEADER_BYTES, end: this.#keyEnd() };
+  }
+
   get encodedValue(): EncodedBytes {
     return { bytes: this.page.bytes, start: this.#keyEnd(), end: this.end };
   }
 
   get value(): unknown {
-    return (this.#decoded ??= toStored(decodeValue(this.page.bytes, this.#keyEnd(), this.end)));
+    return this;
   }
 
   get version(): number {
@@ -75,10 +84,28 @@ export class PackedRow implements Row {
     return this.page.fields.getFloat64(this.start + DEADLINE_AT, true);
   }
 
+  /** Returns the value as a small map stores it. Unlike read(), it does not retain the result. */
+  decode(): unknown {
+    return this.#decoded ?? toStored(decodeValue(this.page.bytes, this.#keyEnd(), this.end));
+  }
+
+  content(): unknown {
+    return contentOf(this.decode());
+  }
+
+  read(): unknown {
+    return forReader((this.#decoded ??= this.decode()));
+  }
+
   #keyEnd(): number {
     const keyLength = this.page.fields.getUint32(this.start + KEY_LENGTH_AT, true);
     return this.start + HEADER_BYTES + keyLength;
   }
+}
+
+/** Returns a stored value that does not refer to a page. */
+export function unpacked(stored: unknown): unknown {
+  return stored instanceof PackedRow ? stored.decode() : stored;
 }
 
 /** Appends rows to a page, and starts a new page when the next row does not fit. */
@@ -89,7 +116,7 @@ export class RowPacker {
   /** Whether to encode a decoded value again. Long strings and unfreezable values, mostly bytes, are not. */
   static isWorthPacking(value: unknown): boolean {
     if (typeof value === 'string') return value.length <= STRING_LENGTH_MAX;
-    return Object.is(contentOf(value), value);
+    return value !== undefined && !(value instanceof Wrapped);
   }
 
   pack(key: EncodedBytes, value: EncodedBytes, version: number, deadline: number): PackedRow {

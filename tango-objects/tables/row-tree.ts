@@ -170,17 +170,14 @@ export class RowTree {
     return start + rank;
   }
 
-  /** Returns the overwritten entry that has `rank` overwritten entries before it. The entry must exist. */
-  selectOverwritten(rank: number): number {
-    let entry = 0;
-    let slot: Slot = this.#root;
-    for (let shift = this.#shift; slot instanceof RowNode; shift -= SLOT_BITS) {
-      let i = 0;
-      for (; rank >= overwrittenIn(slot.slots[i]); i++) rank -= overwrittenIn(slot.slots[i]);
-      entry += i << shift;
-      slot = slot.slots[i];
+  /** Returns the first overwritten or deleted entry from `from` on, or `table.size`. */
+  nextChanged(from: number): number {
+    let entry = from;
+    for (let shift = 0; entry < this.table.size && shift >= 0; ) {
+      shift = this.#unchangedShift(entry);
+      if (shift >= 0) entry = ((entry >> shift) + 1) << shift;
     }
-    return entry;
+    return Math.min(entry, this.table.size);
   }
 
   /** Returns the first live entry from `from` on, in steps of 1 or -1, or else `table.size` or -1. */

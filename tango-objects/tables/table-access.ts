@@ -6,6 +6,8 @@
  * the added keys. An overwritten key keeps its entry number. A key that is deleted and set again is an added
  * key. In insertion order, the added keys follow all entries of the table.
  */
+import type { ShareIndexes, Steps } from '../../runtime/objects/base/table-state.ts';
+import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';
 import type { VersionedEntries } from '../map/versioned-entries.ts';
 
 /** An immutable table. Keys and values are decoded on each call, and values are stored values. */
@@ -13,7 +15,11 @@ export interface NumberedEntries {
   readonly size: number;
   /** Returns the number of the key's entry in O(1), or -1 if the table has no such key. */
   find(key: unknown): number;
+  /** Like find(), for the key of `entry` in another table. It tries the entry `likely` first. */
+  findSame(other: NumberedEntries, entry: number, likely: number): number;
   key(entry: number): unknown;
+  encodedKey(entry: number): EncodedBytes;
+  entryBytes(entry: number): number;
   value(entry: number): unknown;
   version(entry: number): number;
   deadline(entry: number): number;
@@ -29,10 +35,17 @@ export interface Row {
 /** Replaces the row of an entry that has been deleted. */
 export const DELETED: Row = { value: undefined, version: 0, deadline: Number.POSITIVE_INFINITY };
 
+/** A table, and what has become of its entries. RowTree documents the methods. */
+export interface ChangedRows {
+  readonly table: NumberedEntries;
+  row(entry: number): Row | undefined;
+  nextChanged(from: number): number;
+}
+
 /** A view's entries. The plain collections of a small object have neither `rows` nor `added`. */
 export interface ViewEntries<K, V> extends VersionedEntries<K, V> {
   /** Undefined if there is no table. clear() drops the table, and a rollback of clear() brings it back. */
-  readonly rows?: { readonly table: NumberedEntries } | undefined;
+  readonly rows?: ChangedRows | undefined;
   /** The keys that are not in the table. Only read it. */
   readonly added?: VersionedEntries<K, V>;
 }
@@ -44,7 +57,7 @@ export interface ViewEntries<K, V> extends VersionedEntries<K, V> {
  */
 export interface IndexBuilder<K> {
   /** Processes the new entries in short steps. They do not change until the last step is over. */
-  build(): Iterable<void>;
+  build(share: ShareIndexes): Steps;
   /** Called AFTER a key of the new entries was set, touched or deleted, for each change since the mark. */
   changed(key: K): void;
   /** Called AFTER the new entries were cleared. */

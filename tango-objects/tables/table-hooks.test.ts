@@ -2,6 +2,8 @@
 import { deepStrictEqual } from 'node:assert';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { withoutSharing } from '../../runtime/objects/base/index-memory.ts';
+import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { contentOf, forReader, toStored } from '../base/stored-value.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { mapCursor, NEVER } from '../map/versioned-entries.ts';
@@ -29,7 +31,7 @@ class View {
   }
 
   restored(): this {
-    this.hooks.restoringTable(this.table()).end();
+    this.hooks.restoringTable(this.table(), withoutSharing).end();
     return this;
   }
 }
@@ -122,30 +124,56 @@ tables('the cache is limited by bytes', () => {
   assert.is(entries.get('key0'), entries.get('key0'), 'a hot key is admitted again');
 });
 
-tables('the estimates are close to the size of the table, and follow large overwrites', () => {
-  const view = new View(records(2000, 'x'.repeat(80)));
-  const { length } = view.table();
-  assert.ok(Math.abs(view.hooks.stateBytes() - length) < length / 10);
-  assert.equal([view.restored().hooks.stateBytes(), view.hooks.overlayBytes()], [length, 0]);
-  for (let n = 0; n < 100; n++) view.entries.set(`key${n}`, 'y'.repeat(10_000), 2, NEVER);
-  assert.ok(Math.abs(view.hooks.overlayBytes() - 1_000_000) < 10_000);
+function assertCounted(view: View): void {
+  const [counted, { length }] = [view.hooks.countBytes(Infinity), view.table()];
+  assert.ok(Math.abs(counted - length) < length / 10, `counted=${counted} length=${length}`);
+}
+
+tables('the count is close to the size of the table, wherever the large values are', () => {
+  const large = ['é'.repeat(300_000), { files: [['x'.repeat(500_000)]] }, new Uint8Array(500_000)];
+  for (const [i, value] of large.entries()) {
+    const pairs = records(2000, 'x'.repeat(80));
+    pairs[[0, 777, 1999][i]][1] = value;
+    const view = new View(pairs);
+    assertCounted(view);
+    assertCounted(view.restored());
+    for (let n = 0; n < 100; n++) view.entries.set(`key${n}`, 'y'.repeat(10_000), 2, NEVER);
+    for (let n = 700; n < 1600; n++) view.entries.delete(`key${n}`);
+    assertCounted(view);
+    assert.is(view.hooks.replacedShare(), 1 / 2);
+  }
 });
 
-tables('a state above the size limit falls back to slices, even if its estimate is too low', () => {
-  assert.is(new View(records(1000), 10_000).hooks.stateBytes(), 0);
+tables('counting ends for a cycle, and for a value that repeats one object many times', () => {
+  const cycle: Record<string, unknown> = {};
+  cycle.self = cycle;
+  let repeated: unknown[] = [];
+  for (let level = 0; level < 60; level++) repeated = [repeated, repeated];
+  const values = [cycle, repeated].map(
+    (value, key) => [key, decodeValue(encodeValue(value, ''))] as const,
+  );
+  assert.ok(new View(values).hooks.countBytes(Infinity) < 1000);
+});
+
+tables('a state above the size limit falls back to slices', () => {
   const view = new View([...records(1000), ['last', 'x'.repeat(200_000)]], 100_000);
-  assert.ok(view.hooks.stateBytes() > 0);
+  assert.is(view.hooks.countBytes(1), 0);
   assert.throws(() => view.table(), hasCode('ERR_ENTRY_TOO_LARGE'));
-  assert.is(view.hooks.stateBytes(), 0);
+});
+
+tables('a table does not retain the property names of deleted values', () => {
+  const view = new View([...records(10), ['gone', { secretName: 1 }]]).restored();
+  view.entries.delete('gone');
+  assert.not(Buffer.from(view.table()).includes('secretName'));
 });
 
 tables('a truncated table and a later layout are rejected, and the view is unchanged', () => {
   const view = new View(records(10));
   const table = view.table();
   for (const damaged of [table.slice(0, 5), table.slice(200)])
-    assert.throws(() => view.hooks.restoringTable(damaged), hasCode('ERR_CORRUPT'));
+    assert.throws(() => view.hooks.restoringTable(damaged, withoutSharing), hasCode('ERR_CORRUPT'));
   table[table.length - 4]++;
-  assert.throws(() => view.hooks.restoringTable(table), hasCode('ERR_UNSUPPORTED'));
+  assert.throws(() => view.hooks.restoringTable(table, withoutSharing), hasCode('ERR_UNSUPPORTED'));
   assert.is(view.entries.size, 10);
 });
 
@@ -156,7 +184,7 @@ tables('a view without a table returns to its plain collection', () => {
   assert.is(view.entries, plain);
   const rebase = view.restored().hooks.startRebase();
   view.entries.delete('key3');
-  Array.from(rebase.onto(undefined));
+  Array.from(rebase.onto(undefined, withoutSharing));
   assert.instance(view.entries, KeyedMap);
   assert.is(view.entries.size, 9);
 });

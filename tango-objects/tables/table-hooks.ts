@@ -1,53 +1,71 @@
 /** Connects the entries of a map, sorted map or set to the runtime's table hooks (table-state.ts). */
 import type { FrozenBytes, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { slicesOf } from '../../runtime/objects/base/sliced-object.ts';
-import { elementSize } from '../../runtime/objects/base/state-growth.ts';
-import type { Rebase, TableHooks, TableRestoring } from '../../runtime/objects/base/table-state.ts';
-import { contentOf } from '../base/stored-value.ts';
+import type {
+  Rebase,
+  ShareIndexes,
+  Steps,
+  TableHooks,
+  TableRestoring,
+} from '../../runtime/objects/base/table-state.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
-import { type Cursor, type HeapEntries, mapCursor } from '../map/versioned-entries.ts';
+import {
+  BEFORE_ALL_DEADLINES,
+  type Cursor,
+  type HeapEntries,
+  mapCursor,
+} from '../map/versioned-entries.ts';
+import { ByteCount } from './byte-count.ts';
 import { EntryTable } from './entry-table.ts';
 import { Overlay } from './overlay.ts';
 import { OverlayRebase, overlayOn, type TableHost } from './overlay-rebase.ts';
 import { PackedRow } from './packed-rows.ts';
 import type { RowTree } from './row-tree.ts';
+import { DELETED } from './table-access.ts';
 import { TABLE_BYTES_MAX } from './table-layout.ts';
 import { TableTooLargeError, writeTable } from './table-writer.ts';
 
+/** What an entry needs in a table besides its own bytes: its offset, and one and a half slots. */
+const LOOKUP_BYTES = 10;
+
 export class EntryTableHooks<K, V> implements TableHooks {
-  readonly #host: TableHost<K, V>;
+  readonly host: TableHost<K, V>;
   readonly #bytesMax: number;
   readonly #newSeed: () => number;
-  /** After a table has exceeded #bytesMax despite its estimate, the state must shrink below this size. */
+  /** Once the state has exceeded #bytesMax, it must shrink to this many entries. */
   #entriesMax = Number.POSITIVE_INFINITY;
 
   constructor(host: TableHost<K, V>, bytesMax = TABLE_BYTES_MAX, newSeed = randomSeed) {
     this.#newSeed = newSeed;
-    this.#host = host;
+    this.host = host;
     this.#bytesMax = bytesMax;
   }
 
   /** Returns 0 for a state that is too large for a table, so that the runtime stores it in slices. */
-  stateBytes(): number {
+  countBytes(enough: number): number {
     const { rows, added } = this.#parts();
-    let bytes = heapBytes(added);
-    if (rows !== undefined)
-      bytes += tableBytes(rows, rows.live - rows.overwritten) + overwrittenBytes(rows);
-    return bytes > this.#bytesMax || this.#host.entries().size > this.#entriesMax ? 0 : bytes;
+    const { size } = this.host.entries();
+    if (size > this.#entriesMax) return 0;
+    // Counting everything takes long, so it is skipped for a table that is far below the limit.
+    const mayBeTooLarge = (rows?.table.bytes.length ?? this.#bytesMax) > this.#bytesMax / 2;
+    const count = new ByteCount(mayBeTooLarge ? Math.max(enough, this.#bytesMax + 1) : enough);
+    if (rows !== undefined) countRows(rows, count);
+    for (const entry = added.cursor(); !count.isEnough && entry.advance(BEFORE_ALL_DEADLINES); )
+      count.addEntry(entry.key, entry.value);
+    if (count.bytes <= this.#bytesMax) return count.bytes;
+    this.#entriesMax = size / 2;
+    return 0;
   }
 
-  overlayBytes(): number {
-    const { rows, added } = this.#parts();
-    if (rows === undefined) return heapBytes(added);
-    return (
-      heapBytes(added) + overwrittenBytes(rows) + tableBytes(rows, rows.table.size - rows.live)
-    );
+  replacedShare(): number {
+    const { rows } = this.#parts();
+    return rows === undefined ? 0 : 1 - (rows.live - rows.overwritten) / (rows.table.size || 1);
   }
 
   freezeTable(): FrozenBytes {
     const { rows, added } = this.#parts();
-    const { size } = this.#host.entries();
+    const { size } = this.host.entries();
     const isSorted = added instanceof SortedEntries;
     const source = {
       size,
@@ -59,12 +77,12 @@ export class EntryTableHooks<K, V> implements TableHooks {
     return { pieces: this.#notingOverflow(writeTable(source, this.#bytesMax), size) };
   }
 
-  restoringTable(table: Uint8Array): TableRestoring {
-    const host = this.#host;
+  restoringTable(table: Uint8Array, share: ShareIndexes): TableRestoring {
+    const host = this.host;
     const next = overlayOn(host.entries().createEmpty(), new EntryTable(table));
     const builder = host.indexBuilder?.(next);
     return {
-      steps: builder?.build() ?? [],
+      steps: builder?.build(share) ?? noSteps(),
       end: () => {
         host.replace(next);
         builder?.switchOver();
@@ -73,11 +91,11 @@ export class EntryTableHooks<K, V> implements TableHooks {
   }
 
   startRebase(): Rebase {
-    return new OverlayRebase(this.#host);
+    return new OverlayRebase(this.host);
   }
 
   #parts(): Pick<Overlay<K, V>, 'rows' | 'added'> {
-    const entries = this.#host.entries();
+    const entries = this.host.entries();
     return entries instanceof Overlay
       ? entries
       : { rows: undefined, added: entries as HeapEntries<K, V> };
@@ -92,6 +110,8 @@ export class EntryTableHooks<K, V> implements TableHooks {
     }
   }
 }
+
+function* noSteps(): Steps {}
 
 /** With a random hash seed, keys from untrusted input cannot be chosen to collide. */
 function randomSeed(): number {
@@ -109,66 +129,32 @@ export function sliceOnlyHooks(
   stateOf: (entry: Cursor<unknown, unknown>) => unknown,
 ): TableHooks {
   return {
-    stateBytes: () => 0,
-    overlayBytes: () => 0,
+    countBytes: () => 0,
+    replacedShare: () => 0,
     freezeTable: () => {
       throw new Error('the state of this class must be stored in slices');
     },
-    restoringTable: (table, version) => {
+    restoringTable: (table, _share, version) => {
       const cursor = new Overlay(new KeyedMap(), new EntryTable(table)).cursor();
       const restoring = startRestoring(version);
-      function* steps(): Iterable<void> {
+      function* steps(): Steps {
         for (const slice of slicesOf(mapCursor(cursor, stateOf))) yield restoring.take(slice);
       }
       return { steps: steps(), end: () => restoring.end() };
     },
-    startRebase: () => ({ onto: () => [], cancel: () => {} }),
+    startRebase: () => ({ onto: noSteps, cancel: () => {} }),
   };
 }
 
-/** What an entry needs in a table in addition to its size as `[key, value]` in a slice. */
-export const TABLE_ENTRY_BYTES = 13;
-
-/** Enough for an estimate within a tenth, which table-hooks.test.ts checks. */
-const SAMPLES_MAX = 16;
-/** Sampling stops once it has encoded this many bytes, so that large values do not make it slow. */
-const SAMPLED_BYTES_MAX = 64 * 1024;
-/** The fractional parts of its multiples are spread evenly, wherever the sequence stops. */
-const GOLDEN_RATIO = 0.6180339887498949;
-
-type Sample = readonly [key: unknown, stored: unknown];
-
-function heapBytes(entries: HeapEntries<unknown, unknown>): number {
-  return extrapolate(entries.size, (fraction) => sizeOf(entries.sample(fraction)));
-}
-
-/** Estimates the current size of the overwritten entries. */
-function overwrittenBytes(rows: RowTree): number {
+/** Counts the live entries of a table. It visits only the entries that have changed. */
+function countRows(rows: RowTree, count: ByteCount): void {
   const { table } = rows;
-  return extrapolate(rows.overwritten, (fraction) => {
-    const entry = rows.selectOverwritten(Math.floor(fraction * rows.overwritten));
-    const row = rows.row(entry);
-    return row instanceof PackedRow ? row.contentBytes : sizeOf([table.key(entry), row?.value]);
-  });
-}
-
-/** Returns the size of `count` average entries of the table. */
-function tableBytes({ table }: RowTree, count: number): number {
-  return count === 0 ? 0 : Math.ceil((table.bytes.length * count) / table.size);
-}
-
-function sizeOf([key, stored]: Sample): number {
-  return elementSize([key, contentOf(stored)]);
-}
-
-/** Estimates the size that entries would have in a table from a sample, in O(1). */
-function extrapolate(count: number, sampleSize: (fraction: number) => number): number {
-  if (count === 0) return 0;
-  let bytes = 0;
-  let taken = 0;
-  for (; taken < Math.min(count, SAMPLES_MAX) && bytes < SAMPLED_BYTES_MAX; taken++) {
-    const fraction = count <= SAMPLES_MAX ? (taken + 0.5) / count : (taken * GOLDEN_RATIO) % 1;
-    bytes += sampleSize(fraction) + TABLE_ENTRY_BYTES;
+  for (let from = rows.nextLive(0, 1); from < table.size && !count.isEnough; ) {
+    const changed = rows.nextChanged(from);
+    count.bytes += table.starts[changed] - table.starts[from] + (changed - from) * LOOKUP_BYTES;
+    const row = changed < table.size ? rows.row(changed) : DELETED;
+    if (row !== DELETED)
+      count.addEntry(row instanceof PackedRow ? undefined : table.key(changed), row?.value);
+    from = changed < table.size ? rows.nextLive(changed + 1, 1) : changed;
   }
-  return Math.ceil((bytes * count) / taken);
 }

@@ -21,6 +21,11 @@ export const TABLE_BYTES_MAX = 2 ** 31 - 1;
 export const HAS_DEADLINE = 0x80;
 /** The highest shape number, and the mask of the shape number in a head. */
 export const SHAPES_MAX = 0x7f;
+/**
+ * Property names that need more bytes are probably data, as in a dictionary, and get no shape. This bounds
+ * the shapes that a thread decodes when it opens a table (protocol.md#tables).
+ */
+export const SHAPE_BYTES_MAX = 1024;
 export const DEADLINE_BYTES = 8;
 
 /** The offsets of the footer's fields. */

@@ -3,7 +3,11 @@
  * table-hooks.test.ts checks both promises.
  */
 import { TangoError } from '../../common/tango-error.ts';
-import { encodeToRange, encodeValue } from '../../runtime/objects/values/value-codec.ts';
+import {
+  decodeNames,
+  encodeToRange,
+  encodeValue,
+} from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { type EncodedBytes, OBJECT } from '../../runtime/objects/values/value-format.ts';
 import { assert } from '../../shared-memory/assert.ts';
@@ -32,11 +36,6 @@ const STEP_ENTRIES_MAX = 256;
 const PAGE_BYTES = 64 * 1024;
 /** An upper bound for the head, key length, version and deadline of an entry. */
 const ENTRY_FIELD_BYTES = 24;
-/**
- * Property names that need more bytes are probably data, as in a dictionary, and get no shape. This bounds
- * the shapes that a thread decodes when it opens a table (protocol.md#tables).
- */
-const SHAPE_BYTES_MAX = 1024;
 const NO_BYTES = new Uint8Array(0);
 
 /**
@@ -82,6 +81,8 @@ class TableWriter {
   /** The property names of each shape, and the bytes with which an encoded object of that shape starts. */
   readonly #shapes: (readonly string[])[] = [];
   readonly #shapePrefixes: Uint8Array[] = [];
+  /** 1 for each shape number that an entry has. */
+  readonly #isShapeUsed = new Uint8Array(layout.SHAPES_MAX + 1);
   /** The number of entries written so far, and that number at the start of the current step. */
   #count = 0;
   #countBeforeStep = 0;
@@ -131,18 +132,20 @@ class TableWriter {
     do {
       const hash = layout.hashOf(this.#seed, bytes, table.keyStart(entry), table.keyEnd(entry));
       this.#register(hash, starts[entry] + shift, table.deadline(entry));
+      this.#isShapeUsed[bytes[starts[entry]] & layout.SHAPES_MAX] = 1;
     } while (++entry < end && starts[entry + 1] <= pageEnd && rows.row(entry) === undefined);
     this.#copy(bytes, starts[from], starts[entry]);
     return entry;
   }
 
   add(key: EncodedBytes, row: Row): void {
-    const { version, deadline } = row;
+    const { value, version, deadline } = row;
     const { bytes, start, end } =
-      row instanceof PackedRow
-        ? row.encodedValue
-        : encodeToRange(contentOf(row.value), 'a value', Role.VALUE, 0);
-    const shape = bytes[start] === OBJECT ? this.#shapeOf(row, bytes, start) : 0;
+      value instanceof PackedRow
+        ? value.encodedValue
+        : encodeToRange(contentOf(value), 'a value', Role.VALUE, 0);
+    const shape = bytes[start] === OBJECT ? this.#shapeOf(bytes, start) : 0;
+    this.#isShapeUsed[shape] = 1;
     this.#reserve(key.end - key.start + end - start + ENTRY_FIELD_BYTES);
     const hash = layout.hashOf(this.#seed, key.bytes, key.start, key.end);
     this.#register(hash, this.#pageStart + this.#at, deadline);
@@ -171,7 +174,9 @@ class TableWriter {
     const arrays = [this.#bounds, this.#starts, this.#slots].map(
       ({ buffer }) => new Uint8Array(buffer),
     );
-    const rest = [padding, ...arrays, encodeValue(this.#shapes, 'the shapes'), footer];
+    // Property names may be data, so they are not retained after their last value has been deleted.
+    const shapes = this.#shapes.map((names, i) => (this.#isShapeUsed[i + 1] ? names : []));
+    const rest = [padding, ...arrays, encodeValue(shapes, 'the shapes'), footer];
     this.#checkSize(rest.reduce((sum, { length }) => sum + length, entriesEnd));
     yield* this.#fullPages;
     yield this.#page.subarray(0, this.#at);
@@ -223,14 +228,14 @@ class TableWriter {
   }
 
   /** Returns the shape number for the object whose encoding starts at `start`, or 0 if it gets no shape. */
-  #shapeOf(row: Row, bytes: Uint8Array, start: number): number {
+  #shapeOf(bytes: Uint8Array, start: number): number {
     const prefixes = this.#shapePrefixes;
     for (let shape = 0; shape < prefixes.length; shape++)
       if (hasPrefix(bytes, start, prefixes[shape])) return shape + 1;
     if (prefixes.length === layout.SHAPES_MAX) return 0;
-    const names = Object.keys(contentOf(row.value) as object);
-    if (names.reduce((sum, { length }) => sum + length + 1, 0) > SHAPE_BYTES_MAX) return 0;
-    // A Proxy may have listed its integer keys in an order that the decoded object does not have.
+    const names = decodeNames(bytes, start);
+    if (names.reduce((sum, { length }) => sum + length + 1, 0) > layout.SHAPE_BYTES_MAX) return 0;
+    // A Proxy may have listed its integer keys in an order that no ordinary object has.
     return hasPrefix(bytes, start, prefixOf(names)) ? this.#addShape(names) : 0;
   }
 

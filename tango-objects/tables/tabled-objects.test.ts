@@ -3,11 +3,11 @@ import { setImmediate } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { FrozenState } from '../../runtime/objects/base/object-state.ts';
-import { TABLE_HOOKS, type TableBacked } from '../../runtime/objects/base/table-state.ts';
 import { TangoMap } from '../map/tango-map.ts';
 import { TangoSet } from '../set/tango-set.ts';
 import type { Tango } from '../tango.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
+import { entriesOf } from '../testing/support/view-entries.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 
@@ -19,9 +19,9 @@ const TICKS_MAX = 100_000;
 objects.after.each(() => logs.close());
 
 /** Whether the object's whole state is in a table. */
-function isInTable(object: TableBacked): boolean {
-  const hooks = object[TABLE_HOOKS]?.();
-  return hooks !== undefined && hooks.stateBytes() > 0 && hooks.overlayBytes() === 0;
+function isInTable(object: object): boolean {
+  const { rows, added } = entriesOf(object);
+  return rows !== undefined && rows.nextChanged(0) === rows.table.size && added?.size === 0;
 }
 
 /** Writes a checkpoint, and waits until the views have been rebased. */
@@ -68,10 +68,7 @@ objects('an object that shrinks releases its table, and its old iterators contin
   const before = map.keys();
   await Promise.all(NUMBERS.slice(2).flatMap((n) => [map.delete(n), set.delete(n)]));
   await sorted.clear({ gte: 2 });
-  const isOnHeap = (object: TableBacked): boolean => {
-    const hooks = object[TABLE_HOOKS]!()!;
-    return hooks.overlayBytes() === hooks.stateBytes();
-  };
+  const isOnHeap = (object: object): boolean => entriesOf(object).rows === undefined;
   await checkpointUntil(tango, () => [map, sorted, set].every(isOnHeap));
   assert.equal([...map.keys(), ...sorted.keys(), ...set], [0, 7, 0, 1, 0, 7]);
   assert.equal([...before], NUMBERS);

@@ -1,81 +1,135 @@
 /**
  * A program that runs one task of the experiment `large-maps`, and the threads of that task. Its argument is
- * `[StoreOptions, Task]` as JSON, and it prints `Results` as JSON. Every value that it reads is checked.
+ * `[PackageOptions, Task]` as JSON, and it prints `Results` as JSON. Every value that it reads is checked.
  */
 import { equal } from 'node:assert/strict';
 import { once } from 'node:events';
+import { appendFileSync, createReadStream } from 'node:fs';
+import { createInterface } from 'node:readline';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { keysOf } from '../../harness/random.ts';
-import { type OpenMap, openerOf, type StoreOptions } from './contenders.ts';
+import {
+  fileOf,
+  nameOf,
+  openPackages,
+  type Package,
+  type PackageOptions,
+  type PackageStore,
+  packageOf,
+} from './package-stores.ts';
 
-/** `load` sets the records from `from` on, `start` starts the threads, and `use` reads and overwrites. */
+/** `start` starts the threads, and `use` reads and overwrites. `lines` is the path of an export. */
 export type Task = Readonly<Record<'records' | 'threadCount' | 'loopMs' | 'overwriteMs', number>> &
-  ({ readonly kind: 'load'; readonly from: number } | { readonly kind: 'start' | 'use' });
+  (
+    | { readonly kind: 'load' | 'start' | 'use' }
+    | { readonly kind: 'write lines' | 'import'; readonly lines: string }
+  );
 
 export type Results = Record<string, ReturnType<typeof result>>;
-type FileRecord = ReturnType<typeof recordOf>;
 
 const BATCH = 1000;
 const HOT_KEYS = 1000;
 const READS_PER_THREAD = 20_000;
 
-const [options, task]: [StoreOptions, Task] = workerData ?? JSON.parse(process.argv[2]);
+const [options, task]: [PackageOptions, Task] = workerData ?? JSON.parse(process.argv[2]);
 const randomRecord = keysOf('uniform', task.records, 1);
 
-const pathOf = (n: number) => `/srv/data/d${n % 1000}/file-${n}.bin`;
 const rssMiB = () => process.memoryUsage.rss() / 2 ** 20;
 const nsSince = (startMs: number) => 1e6 * (performance.now() - startMs);
 
-function recordOf(n: number, mtime = 1.7e12 + n) {
-  const hash = (Math.imul(n, 0x9e37_79b1) >>> 0).toString(16).padStart(40, 'a');
-  return { size: n, mtime, hash, owner: `user${n % 100}` };
+function cpuNs(): number {
+  const { user, system } = process.cpuUsage();
+  return 1000 * (user + system);
 }
 
 function result(value: number, unit: string, succeeded: number, threads = 1) {
   return { value, unit, succeeded, threads };
 }
 
-function check(record: unknown, n: number): void {
-  if ((record as FileRecord).size !== n) throw new Error(`a read returned a wrong record: n=${n}`);
+function check(record: Package, n: number): void {
+  if (record.size !== n) throw new Error(`a read returned a wrong record: n=${n}`);
 }
 
-async function main(): Promise<void> {
-  const startMs = performance.now();
-  const store = await (await openerOf(options, true))();
-  if (task.kind !== 'load') check(store.blocking.get(pathOf(0)), 0);
-  const firstGetNs = nsSince(startMs);
-  let results: Results = {};
-  if (!isMainThread) await runThread(store, firstGetNs);
-  else if (task.kind === 'load') await load(store, task.from);
-  else if (task.kind === 'start') results = await start(store, firstGetNs);
-  else results = { ...read(store), ...(await overwrite(store)) };
-  await store[Symbol.asyncDispose]();
-  if (isMainThread) console.log(JSON.stringify(results));
+function checkOwner(store: PackageStore, n: number): void {
+  equal(store.ownersOf(fileOf(n, 0)).join(), nameOf(n));
 }
 
-async function load(store: OpenMap, from: number): Promise<void> {
-  for (let n = from; n < task.records; n += BATCH) {
-    const batch = Array.from({ length: Math.min(BATCH, task.records - n) }, (_, i) => n + i);
-    await Promise.all(batch.map((one) => store.awaited.put(pathOf(one), recordOf(one))));
+/** Yields the records in batches. */
+function* batches(): Generator<[string, Package][]> {
+  for (let from = 0; from < task.records; from += BATCH) {
+    const length = Math.min(BATCH, task.records - from);
+    yield Array.from({ length }, (_, i) => [nameOf(from + i), packageOf(from + i)]);
   }
 }
 
+async function runTask(): Promise<Results | undefined> {
+  if (task.kind === 'load') return load();
+  if (task.kind === 'write lines') return writeLines(task.lines);
+  if (task.kind === 'import') return importLines(task.lines);
+  const startMs = performance.now();
+  await using store = await openPackages(options);
+  checkOwner(store, 0);
+  const firstQueryNs = nsSince(startMs);
+  if (!isMainThread) return void (await runThread(store, firstQueryNs));
+  if (task.kind === 'start') return await start(store, firstQueryNs);
+  return { ...read(store), ...(await overwrite(store)) };
+}
+
+/** Measures the CPU time of all threads from opening to closing, less the time to create the records. */
+async function load(): Promise<Results> {
+  let [startNs, creatingMs] = [cpuNs(), 0];
+  const store = await openPackages(options);
+  for (const source = batches(); ; ) {
+    const startMs = performance.now();
+    const { value: batch } = source.next();
+    creatingMs += performance.now() - startMs;
+    if (batch === undefined) break;
+    await store.put(batch);
+  }
+  await store[Symbol.asyncDispose]();
+  return {
+    load: result(cpuNs() - startNs - 1e6 * creatingMs, 'ns', task.records),
+    'load, peak RSS': result(process.resourceUsage().maxRSS / 1024, 'MiB', task.records),
+  };
+}
+
+function writeLines(path: string): Results {
+  const lineOf = ([key, value]: [string, Package]): string =>
+    `${JSON.stringify({ object: 'packages', class: 'map', key, value })}\n`;
+  for (const batch of batches()) appendFileSync(path, batch.map(lineOf).join(''));
+  return {};
+}
+
+/** The equivalent of `tangolog import` for SQLite. */
+async function importLines(path: string): Promise<Results> {
+  const store = await openPackages(options);
+  const batch: [string, Package][] = [];
+  for await (const line of createInterface({ input: createReadStream(path) })) {
+    const { key, value } = JSON.parse(line);
+    if (batch.push([key, value]) === 10 * BATCH) await store.put(batch.splice(0));
+  }
+  await store.put(batch);
+  await store[Symbol.asyncDispose]();
+  return { import: result(cpuNs(), 'ns', task.records) };
+}
+
 /** Starts a thread. `stop` makes it check the `mtime` of record 0, and resolves to its longest `get`. */
-async function startThread({ tango }: OpenMap) {
+async function startThread({ tango }: PackageStore) {
   const workerData = [{ ...options, handle: tango?.handle }, task];
   const worker = new Worker(new URL(import.meta.url), { workerData });
-  const [firstGetNs]: number[] = await once(worker, 'message');
-  const stop = async (mtime = recordOf(0).mtime): Promise<number> => {
+  const [firstQueryNs]: number[] = await once(worker, 'message');
+  const stop = async (mtime = packageOf(0).mtime): Promise<number> => {
     worker.postMessage(mtime);
     const [[longestNs]] = await Promise.all([once(worker, 'message'), once(worker, 'exit')]);
     return longestNs;
   };
-  return { firstGetNs, stop };
+  return { firstQueryNs, stop };
 }
 
-async function runThread(store: OpenMap, firstGetNs: number): Promise<void> {
-  const get = (n: number) => check(store.blocking.get(pathOf(n)), n);
+async function runThread(store: PackageStore, firstQueryNs: number): Promise<void> {
+  const get = (n: number) => check(store.get(nameOf(n)), n);
   for (let i = 0; i < Math.min(READS_PER_THREAD, task.records); i++) get(randomRecord());
+  for (let i = 0; i < HOT_KEYS; i++) checkOwner(store, randomRecord());
   let [longestNs, reads] = [0, 0];
   const timeGet = () => {
     const startMs = performance.now();
@@ -83,41 +137,37 @@ async function runThread(store: OpenMap, firstGetNs: number): Promise<void> {
     longestNs = Math.max(longestNs, nsSince(startMs));
   };
   const timer = task.kind === 'use' ? setInterval(timeGet, 1) : undefined;
-  parentPort!.postMessage(firstGetNs);
+  parentPort!.postMessage(firstQueryNs);
   const [mtime] = await once(parentPort!, 'message');
   clearInterval(timer);
   timeGet();
-  equal(
-    (store.blocking.get(pathOf(0)) as FileRecord).mtime,
-    mtime,
-    'the thread sees the last overwrite',
-  );
+  equal(store.get(nameOf(0)).mtime, mtime, 'the thread sees the last overwrite');
   parentPort!.postMessage(longestNs);
 }
 
-async function start(store: OpenMap, restartNs: number): Promise<Results> {
+async function start(store: PackageStore, restartNs: number): Promise<Results> {
   const threads = [];
   while (threads.length < task.threadCount - 1) threads.push(await startThread(store));
   const rss = rssMiB();
   for (const thread of threads) await thread.stop();
-  const times = threads.map(({ firstGetNs }) => firstGetNs).sort((a, b) => a - b);
+  const times = threads.map(({ firstQueryNs }) => firstQueryNs).sort((a, b) => a - b);
   return {
-    'first get, new thread': result(times[times.length >> 1], 'ns', times.length),
-    'first get, restart': result(restartNs, 'ns', 1),
+    'first query, new thread': result(times[times.length >> 1], 'ns', times.length),
+    'first query, restart': result(restartNs, 'ns', 1),
     RSS: result(rss, 'MiB', task.threadCount),
   };
 }
 
-function read(store: OpenMap): Results {
+function read(store: PackageStore): Results {
   const rateOf = (keyCount: number) => {
     const numbers = Array.from({ length: keyCount }, randomRecord);
     // Going through a buffer flattens each string, so that the first `get` of a key does not pay for that.
-    const keys = numbers.map((n) => Buffer.from(pathOf(n)).toString());
+    const keys = numbers.map((n) => Buffer.from(nameOf(n)).toString());
     let at = 0;
     const loop = () => {
       let [gets, startMs] = [0, performance.now()];
       for (; gets % BATCH !== 0 || nsSince(startMs) < 1e6 * task.loopMs || gets === 0; gets++) {
-        check(store.blocking.getRecent(keys[at]), numbers[at]);
+        check(store.get(keys[at]), numbers[at]);
         if (++at === keyCount) at = 0;
       }
       return result((1e9 * gets) / nsSince(startMs), 'gets/s', gets);
@@ -128,13 +178,13 @@ function read(store: OpenMap): Results {
   const gets = { 'get, hot keys': rateOf(HOT_KEYS), 'get, random keys': rateOf(task.records) };
   const [records, startMs] = [task.records, performance.now()];
   let sum = 0;
-  store.blocking.visitValues((record) => (sum += (record as FileRecord).size + 1));
+  for (const { size } of store.values()) sum += size + 1;
   const iteration = result((1e9 * records) / nsSince(startMs), 'records/s', records);
   equal(sum, (records * (records + 1)) / 2, 'the iteration visits every record once');
   return { ...gets, iteration };
 }
 
-async function overwrite(store: OpenMap): Promise<Results> {
+async function overwrite(store: PackageStore): Promise<Results> {
   const reader = await startThread(store);
   const startMs = performance.now();
   let [sets, pauseNs, peakMiB, tickMs] = [0, 0, 0, startMs];
@@ -145,12 +195,12 @@ async function overwrite(store: OpenMap): Promise<Results> {
   const timer = setInterval(tick, 2);
   for (; sets === 0 || performance.now() - startMs < task.overwriteMs; sets += BATCH) {
     const batch = Array.from({ length: BATCH }, randomRecord);
-    await Promise.all(batch.map((n) => store.awaited.put(pathOf(n), recordOf(n, 1.8e12 + sets))));
+    await store.put(batch.map((n) => [nameOf(n), packageOf(n, 1.8e12 + sets)]));
   }
   const rate = (1e9 * sets) / nsSince(startMs);
   clearInterval(timer);
   tick();
-  await store.awaited.put(pathOf(0), recordOf(0, sets));
+  await store.put([[nameOf(0), packageOf(0, sets)]]);
   return {
     overwrites: result(rate, 'sets/s', sets, 2),
     'overwrites, writer pause': result(pauseNs, 'ns', sets, 2),
@@ -159,4 +209,4 @@ async function overwrite(store: OpenMap): Promise<Results> {
   };
 }
 
-void main();
+void runTask().then((results) => isMainThread && console.log(JSON.stringify(results)));

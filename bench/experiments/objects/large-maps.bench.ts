@@ -1,17 +1,24 @@
-/** Measures start-up, memory, reads and overwrites of a large map and a large sorted map on disk. */
-import { cpSync } from 'node:fs';
+/** Measures loading, start-up, memory, reads and overwrites of a large map with two indexes, on disk. */
+import { execFile } from 'node:child_process';
+import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Experiment, ParameterValues } from '../../harness/experiment.ts';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { Experiment } from '../../harness/experiment.ts';
+import { isPeerInstalled } from '../../stores/peer-packages.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
-import { findContenders, runnerOf, type StoreOptions, TANGOLOG } from './contenders.ts';
+import { findContenders, runnerOf, TANGOLOG } from './contenders.ts';
 import type { Results, Task } from './large-maps-process.ts';
+import type { PackageOptions } from './package-stores.ts';
 
-const run = runnerOf<Task, Results>(new URL('./large-maps-process.js', import.meta.url));
+const run = runnerOf<Task, Results, PackageOptions>(
+  new URL('./large-maps-process.js', import.meta.url),
+);
 
 const parameters = {
-  records: { quick: 1000, default: 50_000, full: 500_000 },
-  /** Only this build is measured at this size, and only its first `get` in a new thread. */
+  records: { quick: 1000, default: 50_000, full: 200_000 },
+  /** Only this build's unsorted map is measured at this size, and only its loading and start-up. */
   largerRecords: { quick: 2000, default: 100_000, full: 2_000_000 },
   threadCount: { quick: 2, full: 8 },
   /** The duration of a loop of reads. An equally long warm-up precedes it. */
@@ -19,21 +26,27 @@ const parameters = {
   overwriteMs: { quick: 20, default: 1000, full: 20_000 },
 } as const;
 
+type Sizes = Record<keyof typeof parameters, number>;
+type Contender = Pick<PackageOptions, 'build' | 'isSorted'>;
+
 export const experiment: Experiment<typeof parameters> = {
   name: 'large-maps',
   title: 'Large maps in many threads',
-  description: 'Start-up, memory, reads and overwrites, compared with an earlier build and lmdb.',
+  description: 'Loading, start-up, memory, reads and overwrites, compared with SQLite.',
   parameters,
   async run(sizes, report) {
-    const contenders = findContenders(report);
-    // lmdb has only one kind of map, so it is measured once.
-    let lmdb: Results | undefined;
+    const contenders = findContenders(report).filter(({ build }) => build !== undefined);
+    if (isPeerInstalled('better-sqlite3')) contenders.push({ name: 'sqlite' });
+    // SQLite has only one kind of table, so it is measured once.
+    let sqlite: Results | undefined;
     for (const object of ['map', 'sortedMap']) {
       const measured: Results[] = [];
       for (const { name, build } of contenders) {
         report.progress(`${object}: ${name}`);
-        if (build === undefined) lmdb ??= await measure({}, sizes);
-        measured.push(build ? await measure({ build, isSorted: object !== 'map' }, sizes) : lmdb!);
+        if (build === undefined) sqlite ??= await measure({}, sizes);
+        measured.push(
+          build ? await measure({ build, isSorted: object !== 'map' }, sizes) : sqlite!,
+        );
       }
       for (const [name, { unit, value, ...work }] of Object.entries(measured[0])) {
         const others = contenders.map((peer, i) => [peer.name, measured[i][name]?.value]).slice(1);
@@ -44,19 +57,45 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-async function measure(options: StoreOptions, sizes: ParameterValues<typeof parameters>) {
+async function measure(contender: Contender, sizes: Sizes): Promise<Results> {
+  const results = await loadAndStart(contender, sizes, 'use');
+  if (contender.isSorted) return results;
+  Object.assign(results, await measureImport(contender, sizes));
+  if (contender.build !== TANGOLOG.build) return results;
+  const larger = await loadAndStart(contender, { ...sizes, records: sizes.largerRecords });
+  for (const [name, result] of Object.entries(larger)) results[`${name}, larger map`] = result;
+  return results;
+}
+
+async function loadAndStart(contender: Contender, sizes: Sizes, next?: 'use'): Promise<Results> {
   using folder = new TrialFolder(tmpdir());
-  const store = { ...options, directory: join(folder.path, 'store') };
-  await run(store, { ...sizes, kind: 'load', from: 0 });
-  const results = await run(store, { ...sizes, kind: 'start' });
-  if (store.build === TANGOLOG.build) {
-    using largerFolder = new TrialFolder(tmpdir());
-    const larger = { ...options, directory: join(largerFolder.path, 'store') };
-    const largerSizes = { ...sizes, records: sizes.largerRecords };
-    cpSync(store.directory, larger.directory, { recursive: true });
-    await run(larger, { ...largerSizes, kind: 'load', from: sizes.records });
-    const started = await run(larger, { ...largerSizes, kind: 'start' });
-    results['first get, new thread, larger map'] = started['first get, new thread'];
-  }
-  return { ...results, ...(await run(store, { ...sizes, kind: 'use' })) };
+  const store = { ...contender, directory: folder.path };
+  const loaded = await run({ ...store, historyBytes: 0 }, { ...sizes, kind: 'load' });
+  const names = readdirSync(folder.path);
+  const value = names.reduce((sum, name) => sum + statSync(join(folder.path, name)).size, 0);
+  return {
+    ...loaded,
+    file: { ...loaded.load, value, unit: 'bytes' },
+    ...(await run(store, { ...sizes, kind: 'start' })),
+    ...(next && (await run(store, { ...sizes, kind: next }))),
+  };
+}
+
+/** Measures the CPU time of a whole process that imports the records from JSON lines. */
+async function measureImport({ build }: Contender, sizes: Sizes): Promise<Results> {
+  using folder = new TrialFolder(tmpdir());
+  const [directory, lines] = ['store', 'lines.json'].map((name) => join(folder.path, name));
+  mkdirSync(directory);
+  await run({ directory }, { ...sizes, kind: 'write lines', lines });
+  if (build === undefined) return run({ directory }, { ...sizes, kind: 'import', lines });
+  const command = fileURLToPath(new URL('bench/tangolog.js', build));
+  const printsCpu = `data:text/javascript,
+    import { isMainThread } from 'node:worker_threads';
+    if (isMainThread) process.on('exit', () => console.log(JSON.stringify(process.cpuUsage())));`;
+  const args = ['--import', printsCpu, command, 'import', directory, lines];
+  const { stdout } = await promisify(execFile)(process.execPath, args);
+  const { user, system } = JSON.parse(stdout.trimEnd().split('\n').at(-1)!);
+  return {
+    import: { value: 1000 * (user + system), unit: 'ns', succeeded: sizes.records, threads: 1 },
+  };
 }

@@ -3,7 +3,7 @@ import type { LogReference } from '../records/log-reference.ts';
 import type { Update } from '../records/record.ts';
 import type { FrozenBytes, FrozenReferences } from './object-state.ts';
 import type { EarlierRemovals } from './state-growth.ts';
-import type { TableRestoring } from './table-state.ts';
+import type { ShareIndexes, TableRestoring } from './table-state.ts';
 import type { TableView } from './table-view.ts';
 
 /**
@@ -34,7 +34,7 @@ export interface Player {
    */
   restoring?(version?: number): { take(slice: Uint8Array): void; end(): void };
   /** Like restoring(), for a state of the form TABLE. The view keeps `state`. */
-  restoringTable?(state: Uint8Array): TableRestoring;
+  restoringTable?(state: Uint8Array, share: ShareIndexes): TableRestoring;
   /** Defined if the state of the object can be a table. */
   readonly table?: TableView | undefined;
   /** Returns the log locations that the view refers to. */

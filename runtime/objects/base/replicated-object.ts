@@ -14,6 +14,7 @@ import { updateOf } from '../records/record-writer.ts';
 import { encodeKey } from '../values/object-key.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
 import { Role } from '../values/value-encoder.ts';
+import { withoutSharing } from './index-memory.ts';
 import { inTransactionError, type ObjectBinding } from './object-binding.ts';
 import {
   concatFrozen,
@@ -46,7 +47,7 @@ import {
   NEXT_DEADLINE,
   type SizeHooks,
 } from './state-growth.ts';
-import type { TableRestoring } from './table-state.ts';
+import type { Steps, TableRestoring } from './table-state.ts';
 import { restoringTableOf, type TableView, tableViewOf } from './table-view.ts';
 import {
   type EncodedOperation,
@@ -95,9 +96,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
       freeze: (tableBytesMin) => withVersion(this.#frozen(tableBytesMin), this.#version.own),
       restoring: (version = 0) =>
         this.#guardedRestore(version).ofSlices(() => this.#restoring(version)),
-      restoringTable: (state) =>
+      restoringTable: (state, share) =>
         this.#guardedRestore(versionOfState(state)).ofTable(() =>
-          restoringTableOf(this.#table, state, this.#version),
+          restoringTableOf(this.#table, state, this.#version, share),
         ),
       table: this.#table,
       references: () => this.references?.() ?? [],
@@ -426,7 +427,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
     this.#isApplying = true;
     try {
-      if (this.#table?.tableBytes && this.#table.tryApply(update, at)) return true;
+      const applied =
+        this.#table?.isLarge && !isSpeculative ? this.#table.tryApply(update, at) : undefined;
+      if (applied !== undefined) return applied;
       const operation = (this.ownsOperations && update.operation) || operationOf(update);
       const result = this.apply(operation as Operation, at);
       if (typeof result === 'object' && types.isPromise(result))
@@ -551,7 +554,12 @@ export abstract class ReplicatedObject<Operation = unknown> {
         },
         restoreTable: (table) => {
           this.#beforeRestore(versionOfState(table));
-          const { steps, end } = restoringTableOf(this.#table, table, this.#version);
+          const { steps, end } = restoringTableOf(
+            this.#table,
+            table,
+            this.#version,
+            withoutSharing,
+          );
           for (const _step of steps);
           end();
         },
@@ -598,14 +606,14 @@ class GuardedRestore {
   ofTable(start: () => TableRestoring): TableRestoring {
     const restoring = this.#guarded(start);
     return {
-      steps: this.#steps(restoring?.steps ?? []),
+      steps: this.#steps(restoring?.steps),
       end: () => this.#end(() => restoring?.end()),
     };
   }
 
-  *#steps(steps: Iterable<void>): Iterable<void> {
+  *#steps(steps: Steps | undefined): Steps {
     try {
-      yield* steps;
+      if (steps !== undefined) yield* steps;
     } catch (cause) {
       this.#failure = restoreFailedError(this.#name, cause);
     }

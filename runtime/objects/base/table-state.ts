@@ -19,17 +19,36 @@ import type { FrozenBytes } from './object-state.ts';
 /** @internal A symbol cannot collide with the members of an application's class. */
 export const TABLE_HOOKS = Symbol();
 /** @internal */
-export const APPLY_TO_TABLE = Symbol();
+export const APPLY_ENCODED = Symbol();
+
+/** @internal */
+export interface StepPause {
+  readonly pauseMs: number;
+}
+
+/** @internal Work in short steps. A step that has to wait for another thread yields a pause. */
+// biome-ignore lint/suspicious/noConfusingVoidType: steps may delegate to an Iterable<void>.
+export type Steps<T = void> = Generator<StepPause | void, T, void>;
+
+/**
+ * @internal Returns the bytes of some indexes on a table. Threads share the indexes that have the same name,
+ *   and an index without a name belongs to this thread. Each result starts at a multiple of 8 bytes.
+ * @param build Builds the indexes with these positions in `names`, and returns the pieces of each.
+ */
+export type ShareIndexes = (
+  names: readonly (string | undefined)[],
+  build: (missing: readonly number[]) => Steps<Uint8Array[][]>,
+) => Steps<Uint8Array[]>;
 
 /** @internal Implemented by objects whose state can be a table. */
 export interface TableBacked {
   /** Returns undefined if this instance must use slices, for example because its class overrides freeze(). */
   [TABLE_HOOKS]?(): TableHooks | undefined;
   /**
-   * A fast path of apply() for a view that has a table. Returns true if it has applied the operation, whose
-   * result is then `true`, and false if it has changed nothing.
+   * Like apply(), for a large view, which stores values without decoding them. Returns undefined, and changes
+   * nothing, if the operation has to be decoded. It is not called for speculative changes.
    */
-  [APPLY_TO_TABLE]?(operation: EncodedBytes, at: LogReference): boolean;
+  [APPLY_ENCODED]?(operation: EncodedBytes, at: LogReference): boolean | undefined;
 }
 
 /**
@@ -39,15 +58,12 @@ export interface TableBacked {
  */
 export interface TableHooks {
   /**
-   * Estimates the encoded size of the whole state, in a time that does not depend on that size. The state is
-   * stored as a table if this reaches the threshold. Threads need not agree on the estimate.
+   * Counts the bytes that the state would need in a table, and may stop once it has found `enough`. Returns
+   * 0 if the state cannot be a table. Threads need not agree on the result.
    */
-  stateBytes(): number;
-  /**
-   * Estimates the encoded size of what this view holds outside its table, excluding caches: the changed,
-   * deleted and added entries, or the whole state if it has no table. As cheap as stateBytes().
-   */
-  overlayBytes(): number;
+  countBytes(enough: number): number;
+  /** Returns the share of the table's entries that have been overwritten or deleted, in O(1). */
+  replacedShare(): number;
   /**
    * Captures the current state as a table, unaffected by later changes. Each piece is one step, and may be
    * empty. The runtime keeps the pieces, so their memory must not be reused. A table has no log references.
@@ -58,7 +74,7 @@ export interface TableHooks {
    * Without indexes, the cost must not depend on the size of the table.
    * @param version The version of the class that wrote the table, if this class declares a version.
    */
-  restoringTable(table: Uint8Array, version?: number): TableRestoring;
+  restoringTable(table: Uint8Array, share: ShareIndexes, version?: number): TableRestoring;
   /**
    * Called at the mark of a checkpoint, when the view equals the state that the checkpoint will store, if the
    * view is large or has a table. From now on the view records its changes, except speculative ones. The
@@ -71,7 +87,7 @@ export interface TableHooks {
 /** @internal The view keeps serving its old state until end(), which may never be called. */
 export interface TableRestoring {
   /** The preparatory work, such as building indexes. It runs to completion before end(). */
-  readonly steps: Iterable<void>;
+  readonly steps: Steps;
   end(): void;
 }
 
@@ -82,9 +98,9 @@ export interface Rebase {
    * visible state does not change. Called at most once. If a step throws, the view must be as it was.
    *
    * @param table Undefined if the checkpoint stores the state in slices because it has become small. The view
-   *   then releases its old table by moving the entries to the heap.
+   *   then releases its old table, and its encoded values, by moving the entries to the heap.
    */
-  onto(table: Uint8Array | undefined): Iterable<void>;
+  onto(table: Uint8Array | undefined, share: ShareIndexes): Steps;
   /** Stops recording changes. No step runs afterwards. Called once for every rebase, even a completed one. */
   cancel(): void;
 }

@@ -8,13 +8,23 @@ import type { Section } from './checkpoint-index.ts';
 import { encodeTable, type FrozenBytes, tableIn, versionOfState } from './object-state.ts';
 import type { ViewVersion } from './object-version.ts';
 import {
-  APPLY_TO_TABLE,
+  APPLY_ENCODED,
   type Rebase,
+  type ShareIndexes,
+  type Steps,
   TABLE_HOOKS,
   type TableBacked,
   type TableHooks,
   type TableRestoring,
 } from './table-state.ts';
+
+/**
+ * A small view is counted again once it has played enough bytes to become large, and at least this share of
+ * the threshold. Otherwise a view just below the threshold would be counted after every change.
+ */
+const RECOUNT_SHARE = 1 / 4;
+/** A state remains a table down to this share of the threshold, so that it does not alternate. */
+const SHRUNK_SHARE = 1 / 2;
 
 /** Returns undefined if the object's class has no table hooks. */
 export function tableViewOf(object: object): TableView | undefined {
@@ -26,9 +36,10 @@ export function restoringTableOf(
   view: TableView | undefined,
   state: Uint8Array,
   viewVersion: ViewVersion,
+  share: ShareIndexes,
 ): TableRestoring {
   const [version] = viewVersion.checkState(versionOfState(state));
-  const restoring = view?.tryRestoring(state, version);
+  const restoring = view?.tryRestoring(state, share, version);
   if (restoring === undefined) throw unknownFormat('state', 'form=table');
   return restoring;
 }
@@ -45,10 +56,12 @@ export class TableView {
   running: Rebase | undefined;
   /** The bytes of the updates played since the last mark. Playback adds to it. */
   playedBytes = 0;
-  /** Playback calls onGrown() when `playedBytes` reaches this value. */
-  notifiesAt = Number.POSITIVE_INFINITY;
-  /** Called when the view may have become large. */
-  onGrown = (): void => {};
+  /** Playback calls count() when `playedBytes` reaches this value. Read-only outside. */
+  countsAt = 0;
+  /** Whether the state was large enough for a table when it was last counted. Read-only outside. */
+  isLarge = false;
+  /** Called when the view has turned out to be large. */
+  onLarge = (): void => {};
 
   constructor(object: TableBacked) {
     this.#object = object;
@@ -58,33 +71,51 @@ export class TableView {
     return this.tableBytes > 0;
   }
 
-  /** See APPLY_TO_TABLE in table-state.ts. */
-  tryApply(operation: EncodedBytes, at: LogReference): boolean {
-    return this.#object[APPLY_TO_TABLE]?.(operation, at) ?? false;
+  /** See APPLY_ENCODED in table-state.ts. */
+  tryApply(operation: EncodedBytes, at: LogReference): boolean | undefined {
+    return this.#object[APPLY_ENCODED]?.(operation, at);
   }
 
-  /** Whether a checkpoint would store the state as a table. */
-  isLarge(bytesMin: number): boolean {
-    return (this.#hooks()?.stateBytes() ?? 0) >= bytesMin;
+  /** Updates `isLarge`. The time that it takes is bounded by `bytesMin`, the threshold for tables. */
+  count(bytesMin: number): void {
+    const enough = this.hasTable ? SHRUNK_SHARE * bytesMin : bytesMin;
+    const bytes = this.#hooks()?.countBytes(enough) ?? 0;
+    this.isLarge = bytes >= enough;
+    this.countsAt = this.isLarge
+      ? Number.POSITIVE_INFINITY
+      : this.playedBytes + Math.max(enough - bytes, RECOUNT_SHARE * bytesMin);
+    if (this.isLarge) this.onLarge();
+  }
+
+  /** Starts to count the played bytes from a mark. Counts the state too if it has changed. */
+  onMark(bytesMin: number): void {
+    const hasChanged = this.playedBytes > 0;
+    this.playedBytes = 0;
+    if (hasChanged) this.count(bytesMin);
   }
 
   /**
-   * Estimates the bytes that a new checkpoint would move from the heap into a table. Changes before the last
-   * mark do not count, so a view that has missed a rebase does not cause one checkpoint after another.
+   * Returns the bytes of the table that changes have replaced. Changes before the last mark do not count, so
+   * a view that has missed a rebase does not cause one checkpoint after another.
    */
-  newBytes(): number {
-    return Math.min(this.playedBytes, this.#hooks()?.overlayBytes() ?? 0);
+  replacedBytes(): number {
+    return Math.min(this.playedBytes, this.tableBytes * (this.#hooks()?.replacedShare() ?? 0));
   }
 
-  /** Captures the state as a table. Returns undefined if the state is smaller than `bytesMin`. */
+  /** Captures the state as a table. Returns undefined if the state is too small for that. */
   tryFreeze(bytesMin: number): FrozenBytes | undefined {
-    const frozen = this.isLarge(bytesMin) ? this.#hooks()?.freezeTable() : undefined;
+    this.count(bytesMin);
+    const frozen = this.isLarge ? this.#hooks()?.freezeTable() : undefined;
     return frozen && { pieces: encodeTable(frozen.pieces), thaw: () => frozen.thaw?.() ?? [] };
   }
 
   /** See restoringTableOf(). Returns undefined if this instance cannot read tables. */
-  tryRestoring(state: Uint8Array, version?: number): TableRestoring | undefined {
-    const restoring = this.#hooks()?.restoringTable(tableIn(state), version);
+  tryRestoring(
+    state: Uint8Array,
+    share: ShareIndexes,
+    version?: number,
+  ): TableRestoring | undefined {
+    const restoring = this.#hooks()?.restoringTable(tableIn(state), share, version);
     if (restoring === undefined) return undefined;
     const { length } = state;
     const end = (): void => {
@@ -92,7 +123,8 @@ export class TableView {
       this.tableBytes = length;
       // This accounts for the table in advance, because nothing reports when a snapshot is discarded.
       noteSharedGarbage(length);
-      this.onGrown();
+      this.isLarge = true;
+      this.onLarge();
     };
     return { steps: restoring.steps, end };
   }
@@ -102,7 +134,8 @@ export class TableView {
     this.cancelRebases();
     this.tableBytes = 0;
     this.playedBytes = 0;
-    if (Number.isFinite(this.notifiesAt)) this.notifiesAt = 0;
+    this.countsAt = 0;
+    this.isLarge = false;
   }
 
   /** Call at a mark. */
@@ -118,8 +151,8 @@ export class TableView {
   }
 
   /** Returns the steps of `rebase`. Run a step only while it is still `running`. */
-  *rebaseSteps(rebase: Rebase, state: Uint8Array | undefined): Generator<void, void> {
-    yield* rebase.onto(state && tableIn(state));
+  *rebaseSteps(rebase: Rebase, state: Uint8Array | undefined, share: ShareIndexes): Steps {
+    yield* rebase.onto(state && tableIn(state), share);
     const released = this.tableBytes;
     this.tableBytes = state?.length ?? 0;
     this.endRunning();

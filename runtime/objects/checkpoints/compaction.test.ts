@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LogClient } from '../records/log.ts';
-import { OtherWriters } from './compaction.ts';
+import { OtherWriters } from './table-schedule.ts';
 
 const test = suite('compaction');
 

@@ -40,6 +40,8 @@ import { HistoryTrimmer } from './history-trimmer.ts';
 import type { LargeViews } from './large-views.ts';
 import { LogGarbage } from './log-garbage.ts';
 import type { CheckpointContext } from './state-encoder.ts';
+import { OtherWriters, TableSchedule } from './table-schedule.ts';
+import { type VacuumResult, vacuum } from './vacuum.ts';
 
 /**
  * A checkpoint is due when the garbage is this many times its cost. Checkpoints then add at most half to
@@ -103,7 +105,7 @@ export class Compaction {
     this.isOn = trigger > 0;
     this.history = new HistoryTrimmer(context, historyBytes);
     this.#garbage = new LogGarbage(context);
-    this.#tables = new TableSchedule(context, context.largeViews, this.#garbage);
+    this.#tables = new TableSchedule(context.client, context.largeViews, this.#garbage);
     this.#historySpace =
       Math.min(historyBytes, nominalBytes(memory.sizes) * space.chains) *
       (1 + 1 / GARBAGE_PER_COST);
@@ -221,8 +223,11 @@ export class Compaction {
         yield* this.history.advanceStateStart();
       }
       if (this.#isTrimDue()) yield* this.#trim();
+      const isBusy = !this.#tables.isIdle;
       if (isForced || this.#isCheckpointDue()) yield* this.#tryCheckpoint(isForced);
-      if (client.counters.get(Counter.CHECKPOINTS) !== written) yield* this.#afterCheckpoint();
+      if (client.counters.get(Counter.CHECKPOINTS) === written) return;
+      this.#tables.wasBusy = isBusy;
+      yield* this.#afterCheckpoint();
     } finally {
       this.#isRunning = false;
       this.#isOverdue = false;
@@ -254,27 +259,35 @@ export class Compaction {
       throw this.backpressure.spaceError(this.#garbage.cost());
     if (this.isOn && this.#isTrimDue()) yield* this.#trim();
     const covered = yield* checkpointer.checkpoint();
+    this.#tables.wasBusy = false;
     yield* this.#afterCheckpoint();
     return covered;
+  }
+
+  /** Implements `tango.vacuum`. */
+  vacuum(): Procedure<VacuumResult> {
+    return vacuum(this.#context, this);
   }
 
   /**
    * Call before a store is closed. Compacts as usual. Then, to speed up the next open, writes a checkpoint if
    * the garbage is at least `garbageMin` bytes and at least `garbagePerCost` times the checkpoint's cost.
-   * A store with tables needs far less garbage: see TableSchedule.isDueAtClose().
+   * A store with tables needs less garbage: see TableSchedule.isDueAtClose().
    */
   *runAtClose(garbagePerCost: number, garbageMin: number): Procedure<void> {
-    const { checkpointer, client } = this.#context;
-    while (this.#isRunning) yield* pause(WAIT_MS);
+    const { checkpointer, client, playback } = this.#context;
+    // Another thread's checkpoint would be cut off by the close, and leave only unusable parts.
+    while (this.#isRunning || this.#writer.isWorking(this.#garbage.costMax()))
+      yield* pause(WAIT_MS);
     this.maintain();
     this.#otherWriters.reset();
     if (this.isOn) yield* this.run();
     const isDue = (): boolean =>
       this.#garbage.bytes() >= Math.max(garbageMin, garbagePerCost * this.#garbage.cost()) ||
-      (this.#tables.isDueAtClose() && this.#hasSpaceFor(this.#garbage.costMax()));
+      (this.#tables.isDueAtClose(playback.position) && this.#hasSpaceFor(this.#garbage.costMax()));
     if (!this.isOn || !isDue()) return;
     const written = client.counters.get(Counter.CHECKPOINTS);
-    yield* checkpointer.tryWrite(isDue, {});
+    yield* checkpointer.tryWrite(isDue, { takesOver: true });
     if (client.counters.get(Counter.CHECKPOINTS) !== written) yield* this.#trim();
   }
 
@@ -373,121 +386,6 @@ export class Compaction {
   }
 }
 
-/**
- * A checkpoint is due when the overlays reach this share of its cost: while the log is being written, once it
- * is idle, and at close(). With etcd, every process receives each checkpoint, so only REMOTE_SHARE applies.
- */
-const [BUSY_SHARE, IDLE_SHARE, CLOSE_SHARE, REMOTE_SHARE] = [1 / 2, 1 / 16, 1 / 256, 1];
-/** The overlays must also reach this share of the threshold for tables. */
-const THRESHOLD_SHARE = 1 / 4;
-/** The log is idle if its tail has not moved for this many calls of maintain(). */
-const IDLE_POLLS = 2;
-
-/**
- * Decides when large views need an early checkpoint. Each thread holds its own copy of the changes since a
- * table, and each new thread has to play them. The shares above uphold the promise that these changes stay
- * small, so that a new thread or a restart reads at once (docs/operations/memory.md, "Large maps").
- */
-class TableSchedule {
-  readonly #context: CheckpointContext;
-  readonly #views: LargeViews;
-  readonly #garbage: LogGarbage;
-  #tail: Position = -1;
-  #idlePolls = 0;
-
-  constructor(context: CheckpointContext, views: LargeViews, garbage: LogGarbage) {
-    this.#context = context;
-    this.#views = views;
-    this.#garbage = garbage;
-  }
-
-  /** Call periodically. Returns true if the log has just become idle, which may make a checkpoint due. */
-  maintain(): boolean {
-    const tail = this.#context.client.tail();
-    this.#idlePolls = tail === this.#tail ? this.#idlePolls + 1 : 0;
-    this.#tail = tail;
-    return this.#idlePolls === IDLE_POLLS && !this.#views.isEmpty;
-  }
-
-  isCheckpointDue(): boolean {
-    if (this.#views.isEmpty) return false;
-    const bytesMax = this.#bytesMax();
-    // playedBytes() is a cheap upper bound for newBytes(), which encodes a sample of each overlay.
-    return this.#views.playedBytes() >= bytesMax && this.#views.newBytes() >= bytesMax;
-  }
-
-  /** Whether a checkpoint at close() would save the next open enough playback. */
-  isDueAtClose(): boolean {
-    const { client, playback } = this.#context;
-    // A thread that has not played the newest checkpoint yet cannot know whether it has tables.
-    const mayUseTables =
-      playback.position < client.memory.usage.stateStart() && this.#views.areStatesLarge;
-    return (
-      (this.#views.usesTables || mayUseTables) &&
-      this.#garbage.bytes() >= this.#bytesFor(CLOSE_SHARE)
-    );
-  }
-
-  #isIdle(): boolean {
-    return this.#idlePolls >= IDLE_POLLS && this.#context.client.isTail(this.#tail);
-  }
-
-  #bytesMax(): number {
-    if (this.#context.client.memory.capabilities.isRemote) return this.#bytesFor(REMOTE_SHARE);
-    return this.#bytesFor(this.#isIdle() ? IDLE_SHARE : BUSY_SHARE);
-  }
-
-  #bytesFor(share: number): number {
-    return Math.max(THRESHOLD_SHARE * this.#views.bytesMin, share * this.#garbage.cost());
-  }
-}
-
-type PlayedViews = Pick<LargeViews, 'playedBytes'>;
-
-/**
- * Detects that this thread only reads large views while other threads of its process change them. It then
- * leaves early checkpoints and trims to those threads. A checkpoint encodes the whole state, and a trim
- * rereads every change made meanwhile (replaced-range.ts). A reader that did either would fall behind the
- * log, and its next reads would have to catch up.
- *
- * Benchmark: `tangolog bench large-maps`, row "overwrites, reader pause".
- */
-export class OtherWriters {
-  /** Whether only other threads changed large views between the last two polls. Read-only outside. */
-  areActive = false;
-  readonly #client: LogClient;
-  readonly #views: PlayedViews;
-  #lastPoll = { ownAppends: 0, processAppends: 0, playedBytes: 0 };
-
-  constructor(client: LogClient, views: PlayedViews) {
-    this.#client = client;
-    this.#views = views;
-  }
-
-  /** Call periodically. Returns true if `areActive` has just become false, which may make compaction due. */
-  maintain(): boolean {
-    const { counters, memory } = this.#client;
-    const [last, wereActive] = [this.#lastPoll, this.areActive];
-    const poll = {
-      ownAppends: counters.get(Counter.APPENDS),
-      processAppends: memory.counters.sumOf('appends'),
-      playedBytes: this.#views.playedBytes(),
-    };
-    this.#lastPoll = poll;
-    // Appends alone are not enough: a thread that appends only raw entries may never trim.
-    this.areActive =
-      poll.ownAppends === last.ownAppends &&
-      poll.processAppends !== last.processAppends &&
-      poll.playedBytes !== last.playedBytes;
-    return wereActive && !this.areActive;
-  }
-
-  /** Makes this thread responsible for compaction until the next poll. */
-  reset(): void {
-    this.areActive = false;
-  }
-}
-
 /** How long the writer may miss heartbeats. A large state adds time, since it may be encoded in one step. */
 const SILENT_MS = 200;
 /** The assumed speed of that encoding. */
@@ -514,6 +412,11 @@ class WriterWatch {
     const { memory, membership } = this.#client;
     const writer = memory.views.owner(AdvisoryLock.CHECKPOINT);
     return writer !== 0 && membership.lives(writer) ? writer : 0;
+  }
+
+  /** Whether a thread of this process is writing a checkpoint of about `bytes`, and has not stalled. */
+  isWorking(bytes: number): boolean {
+    return this.incarnation !== 0 && !this.isBlocked(bytes);
   }
 
   /** Polls the heartbeat. Returns true if it has been silent too long for a checkpoint of about `bytes`. */

@@ -10,8 +10,9 @@
  */
 import type { CheckpointIndex, Section } from '../base/checkpoint-index.ts';
 import { NO_DIGEST, TABLE_DIGEST } from '../base/object-state.ts';
-import type { Rebase } from '../base/table-state.ts';
+import type { Rebase, Steps } from '../base/table-state.ts';
 import type { TableView } from '../base/table-view.ts';
+import { sharingOf } from '../playback/shared-indexes.ts';
 import { loadTable } from '../playback/table-loader.ts';
 import {
   type Position,
@@ -23,13 +24,8 @@ import {
 import type { ObjectId } from '../records/record.ts';
 import { type CheckpointContext, nextBackgroundSlice } from './state-encoder.ts';
 
-/**
- * How often a small view is checked while it plays as many bytes as the threshold for tables. The checks
- * detect that it has reached that threshold (protocol.md#tables).
- */
-const CHECKS_PER_THRESHOLD = 16;
 /** How long to wait before retrying while a transaction function or apply() is using the views. */
-const RETRY_MS = 0.05;
+const RETRY = { pauseMs: 0.05 };
 
 export class LargeViews {
   /** The size from which a state is stored as a table. */
@@ -41,7 +37,13 @@ export class LargeViews {
   readonly #views = new Map<ObjectId, TableView>();
   /** The position after the mark at which the rebases began, until its record has been played. */
   #covered: Position | undefined;
-  #hasCheckpointTables = false;
+  /** The objects that have a table in the last checkpoint that this thread has played. */
+  #tabled = new Set<ObjectId>();
+  /**
+   * Whether a large view was opened from a state that is not a table, as in format 1. It needs a table even
+   * if it does not change. Read-only outside this class.
+   */
+  isTableOverdue = false;
   #isClosed = false;
 
   constructor(context: CheckpointContext) {
@@ -55,7 +57,14 @@ export class LargeViews {
 
   /** Whether any object is known to be large, including the objects that this thread has not opened. */
   get usesTables(): boolean {
-    return this.#hasCheckpointTables || !this.isEmpty;
+    return this.#tabled.size > 0 || !this.isEmpty;
+  }
+
+  /** Whether the last checkpoint has no table for one of the large views. */
+  get lacksTable(): boolean {
+    for (const [object, { isLarge }] of this.#views)
+      if (isLarge && !this.#tabled.has(object)) return true;
+    return false;
   }
 
   /** Whether the newest checkpoint that any thread has played is large enough to contain a table. */
@@ -63,10 +72,10 @@ export class LargeViews {
     return this.#context.client.memory.views.stateBytes() >= this.bytesMin;
   }
 
-  /** Estimates the bytes that a new checkpoint would move out of this thread's heap. */
-  newBytes(): number {
+  /** See TableView.replacedBytes(). */
+  replacedBytes(): number {
     let sum = 0;
-    for (const view of this.#views.values()) sum += view.newBytes();
+    for (const view of this.#views.values()) sum += view.replacedBytes();
     return sum;
   }
 
@@ -80,10 +89,10 @@ export class LargeViews {
   onViewOpened(object: ObjectId): void {
     const view = this.#context.playback.players.get(object)?.table;
     if (view === undefined) return;
-    view.onGrown = () => this.#classify(object, view);
+    view.onLarge = () => this.#classify(object, view);
+    view.count(this.bytesMin);
     this.#classify(object, view);
-    // A large state that was stored in slices, as in format 1, needs a table even if it does not change.
-    if (this.#views.has(object) && !view.hasTable) view.playedBytes = Number.MAX_SAFE_INTEGER;
+    this.isTableOverdue ||= view.isLarge && !view.hasTable && !this.#tabled.has(object);
   }
 
   onDropped(object: ObjectId): void {
@@ -94,16 +103,20 @@ export class LargeViews {
   /** Called at a mark, when exactly the entries below `covered` have been played. */
   onMark(covered: Position): void {
     this.#covered = covered;
+    this.isTableOverdue = false;
     for (const [object, view] of this.#views) {
       view.cancelWaiting();
-      view.playedBytes = 0;
+      // A view that has just become small stays listed for one more rebase, which decodes its values.
       this.#classify(object, view);
-      if (this.#views.has(object) && !this.#isClosed) view.startRebase();
+      if (!this.#views.has(object)) continue;
+      view.onMark(this.bytesMin);
+      if (!this.#isClosed) view.startRebase();
     }
   }
 
   onCheckpoint({ covered, sections }: CheckpointIndex): void {
-    this.#hasCheckpointTables = sections.some(({ digest }) => digest === TABLE_DIGEST);
+    const tables = sections.filter(({ digest }) => digest === TABLE_DIGEST);
+    this.#tabled = new Set(tables.map(({ object }) => object));
     // A table matches the recorded changes only if both start at the same mark.
     if (covered !== this.#covered) return;
     this.#covered = undefined;
@@ -123,20 +136,16 @@ export class LargeViews {
   #classify(object: ObjectId, view: TableView): void {
     const isHealthy = this.#context.hosted.healthy(object) !== undefined;
     if (!isHealthy) view.cancelRebases();
-    const isListed =
-      isHealthy && (view.hasTable || view.running !== undefined || view.isLarge(this.bytesMin));
+    const isListed = isHealthy && (view.isLarge || view.hasTable || view.running !== undefined);
     if (isListed) this.#views.set(object, view);
     else this.#views.delete(object);
-    view.notifiesAt = isListed
-      ? Number.POSITIVE_INFINITY
-      : view.playedBytes + this.bytesMin / CHECKS_PER_THRESHOLD;
   }
 
   #start(view: TableView, section: Section): void {
     const rebase = view.waiting;
     if (rebase === undefined) {
       // The view was opened after the mark. This checkpoint already has most of what it has played.
-      view.playedBytes = 0;
+      view.onMark(this.bytesMin);
       return;
     }
     if (view.running !== undefined) {
@@ -144,7 +153,7 @@ export class LargeViews {
       return;
     }
     // A list of changes (HISTORY) says nothing about the size of the state.
-    const hasShrunk = view.hasTable && section.digest !== NO_DIGEST;
+    const hasShrunk = (view.hasTable || !view.isLarge) && section.digest !== NO_DIGEST;
     if (section.digest !== TABLE_DIGEST && !hasShrunk) return view.cancelWaiting();
     view.runWaiting();
     const isCancelled = (): boolean => view.running !== rebase;
@@ -164,11 +173,19 @@ export class LargeViews {
     yield* pause(0);
     const isTable = section.digest === TABLE_DIGEST;
     const state = isTable ? yield* loadTable(client, playback.loader, section) : undefined;
-    const steps = view.rebaseSteps(rebase, state);
+    const steps = view.rebaseSteps(rebase, state, sharingOf(client, section));
     const timeSlice = new TimeSlice(client.context);
-    while (view.running === rebase) {
-      if (!playback.tryRunObjectCode(() => steps.next())) yield* pause(RETRY_MS);
-      else if (timeSlice.isOver()) yield* nextBackgroundSlice(timeSlice, this.#context);
+    try {
+      while (view.running === rebase) {
+        let wait: ReturnType<Steps['next']>['value'] = RETRY;
+        playback.tryRunObjectCode(() => {
+          wait = steps.next().value;
+        });
+        if (wait) yield wait;
+        else if (timeSlice.isOver()) yield* nextBackgroundSlice(timeSlice, this.#context);
+      }
+    } finally {
+      steps.return();
     }
   }
 }

@@ -21,6 +21,7 @@ export interface CheckpointContext
   };
   readonly directory: {
     readonly dropped: ReadonlyMap<ObjectId, unknown>;
+    currentName(object: ObjectId): string | undefined;
     objectOf(object: ObjectId): { readonly refers?: true } | undefined;
   };
   /** Returns the lowest position that any live thread of this process holds. */

@@ -185,3 +185,18 @@ export function lowestReferenceIn(states: Iterable<Pick<Section, 'lowest'>>): Po
   for (const { lowest = least } of states) least = Math.min(least, lowest);
   return least;
 }
+
+/** Returns each object's section in the newest checkpoint, which gives the size and location of its state. */
+export function* lastSections(client: LogClient, loader: EntryLoader): Procedure<Sections> {
+  for (let before: Position = -1; ; ) {
+    const newest = yield* newestCheckpoint(client, loader);
+    if (newest === undefined) return new Map();
+    try {
+      return yield* sectionsOf(client, loader, newest.position);
+    } catch (error) {
+      // The checkpoint was trimmed during the read. Retry if a newer checkpoint has replaced it.
+      if (!isTrimmedError(error) || newest.position === before) throw error;
+      before = newest.position;
+    }
+  }
+}

@@ -32,6 +32,7 @@ import {
   type RecordOutcome,
 } from '../base/playback-listener.ts';
 import type { ApplyContext, Player } from '../base/player.ts';
+import type { Steps } from '../base/table-state.ts';
 import { ViewScan } from '../base/view-scan.ts';
 import {
   damagedPosition,
@@ -61,6 +62,7 @@ import { isUnchanged } from '../records/trimmed-range.ts';
 import { checkpointsInLog, forgetSections, sectionsOf } from './checkpoints-in-log.ts';
 import { Judge } from './judge.ts';
 import { type Aborted, EMPTY_ENTRY, NONE_ABORTED, retainedBytes } from './recent-entries.ts';
+import { sharingOf } from './shared-indexes.ts';
 import { loadTable } from './table-loader.ts';
 
 /** The polling interval while waiting for another pass to finish. */
@@ -431,8 +433,8 @@ export class Playback {
     player.writer = writer;
     const result = player.apply(update, at);
     const { table } = player;
-    if (table && (table.playedBytes += update.end - update.start) >= table.notifiesAt)
-      table.onGrown();
+    if (table && (table.playedBytes += update.end - update.head) >= table.countsAt)
+      table.count(this.#client.memory.sizes.tableBytesMin ?? Number.POSITIVE_INFINITY);
     return result;
   }
 
@@ -493,11 +495,10 @@ export class Playback {
     if (timeSlice.isOver()) yield* timeSlice.next();
     if (digest === TABLE_DIGEST) {
       const table = yield* loadTable(this.#client, loader, section);
-      const restoring = this.#runObjectCode(() => player.restoringTable?.(table));
+      const share = sharingOf(this.#client, section);
+      const restoring = this.#runObjectCode(() => player.restoringTable?.(table, share));
       if (restoring === undefined) return () => player.restore(table);
-      const steps = restoring.steps[Symbol.iterator]();
-      while (!this.#runObjectCode(() => steps.next().done))
-        if (timeSlice.isOver()) yield* timeSlice.next();
+      yield* this.#runSteps(restoring.steps, timeSlice);
       return () => restoring.end();
     }
     const first = yield* partAt(loader, parts[0]);
@@ -515,6 +516,19 @@ export class Playback {
     }
     reader.checkEnd();
     return () => restoring.end();
+  }
+
+  *#runSteps(steps: Steps, timeSlice: TimeSlice): Procedure<void> {
+    try {
+      for (;;) {
+        const step = this.#runObjectCode(() => steps.next());
+        if (step.done) return;
+        if (step.value) yield step.value;
+        else if (timeSlice.isOver()) yield* timeSlice.next();
+      }
+    } finally {
+      steps.return();
+    }
   }
 
   /** Skips the trimmed positions. Returns false if there are none, or if they may affect a hosted view. */

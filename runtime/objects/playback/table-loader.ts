@@ -1,10 +1,11 @@
 /** Loads the table in a checkpoint into memory that all threads of the process share (protocol.md#tables). */
-import { TableRequest } from '../../../actors/table-registry.ts';
+import { type TableId, TableRequest } from '../../../actors/table-registry.ts';
 import { allocateTable, SharedTable } from '../../../shared-memory/shared-table.ts';
 import type { Section } from '../base/checkpoint-index.ts';
+import type { StepPause } from '../base/table-state.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
 import { corruptPartError, partAt } from '../records/large-record.ts';
-import { type LogClient, memoryError, type Procedure, pause, TimeSlice } from '../records/log.ts';
+import { type LogClient, memoryError, type Procedure, TimeSlice } from '../records/log.ts';
 import { PART_OVERHEAD_BYTES } from '../records/record.ts';
 
 const POLL_MS = 0.1;
@@ -25,7 +26,7 @@ export function* loadTable(
   section: Section,
 ): Procedure<Uint8Array> {
   const { parts } = section;
-  const buffer = (yield* requestMemory(client, section)) ?? allocateOwn(client, section);
+  const buffer = (yield* sharedMemoryOf(client, tableIdOf(section))) ?? allocate(section.bytes);
   const table = new SharedTable(buffer, parts.length);
   const timeSlice = new TimeSlice(client.context);
   for (let index = table.nextPart(); index !== undefined; index = table.nextPart()) {
@@ -39,22 +40,31 @@ export function* loadTable(
   return table.bytes;
 }
 
-/** Returns the table's memory from a registry, or undefined if there is none or none answers. */
-function* requestMemory(
+export function tableIdOf({ object, parts, bytes }: Section): TableId {
+  return { object, position: parts[0], bytes };
+}
+
+/**
+ * Returns the memory that all threads of the process use for `id`, or undefined if there is no registry or
+ * none answers. Throws ERR_OUT_OF_MEMORY.
+ */
+export function* sharedMemoryOf(
   client: LogClient,
-  { object, parts, bytes }: Section,
-): Procedure<SharedArrayBuffer | undefined> {
+  id: TableId,
+): Generator<StepPause, SharedArrayBuffer | undefined, unknown> {
   const { context, memory } = client;
-  if (memory.tableChannel === undefined || client.ownTables() !== undefined) return undefined;
+  const ownTables = client.ownTables();
+  if (ownTables !== undefined) return ownTables.bufferOf(id, allocate);
+  if (memory.tableChannel === undefined) return undefined;
   // A request is lost if the registry's thread is still starting.
   const startedMs = context.now() + REPEAT_MS;
-  while (memory.threads.hasStandIn(0) && context.now() < startedMs) yield* pause(1);
-  const request = new TableRequest(memory.tableChannel, { object, position: parts[0], bytes });
+  while (memory.threads.hasStandIn(0) && context.now() < startedMs) yield { pauseMs: 1 };
+  const request = new TableRequest(memory.tableChannel, id);
   try {
     for (let sent = 0; sent < REQUESTS_MAX && request.poll() === undefined; sent++) {
       request.send();
       const endMs = context.now() + REPEAT_MS;
-      while (request.poll() === undefined && context.now() < endMs) yield* pause(POLL_MS);
+      while (request.poll() === undefined && context.now() < endMs) yield { pauseMs: POLL_MS };
     }
     return request.poll();
   } finally {
@@ -62,10 +72,9 @@ function* requestMemory(
   }
 }
 
-function allocateOwn(client: LogClient, { object, parts, bytes }: Section): SharedArrayBuffer {
+function allocate(bytes: number): SharedArrayBuffer {
   try {
-    const id = { object, position: parts[0], bytes };
-    return client.ownTables()?.bufferOf(id) ?? allocateTable(bytes);
+    return allocateTable(bytes);
   } catch (error) {
     throw memoryError(error, `a table needs ${bytes} bytes`);
   }

@@ -11,7 +11,7 @@ export {
 export { unlessAborted, yieldToEventLoop } from '../../log/abort.ts';
 export { EntryAppends } from '../../log/append-entry.ts';
 export { Dormancy } from '../../log/arrivals.ts';
-export { trimPrefix } from '../../log/chain.ts';
+export { fillPosition, trimPrefix } from '../../log/chain.ts';
 export { type Completion, Deferred } from '../../log/deferred.ts';
 export { isDiskFullError } from '../../log/disk-error.ts';
 export { checkDurability, commitIn, type Durability, durabilityIn } from '../../log/durability.ts';
@@ -20,6 +20,8 @@ export {
   checkCanBecomeDurable,
   type DurableResults,
   durableTail,
+  splitFile,
+  tryEraseFile,
   untilRejected,
   untilTrimsDurable,
 } from '../../log/durable-results.ts';

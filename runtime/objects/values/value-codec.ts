@@ -85,6 +85,11 @@ export function decodeFirst(bytes: Uint8Array, count: number): object {
   return decoder.decode(source, 0, source.length, count) as object;
 }
 
+/** Decodes only the property names of the object whose encoding starts at `start`. */
+export function decodeNames(bytes: Uint8Array, start: number): readonly string[] {
+  return decoder.decodeNames(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), start);
+}
+
 /** The longest array that flatCopy() accepts. Checking a longer one would cost as much as decoding it. */
 const FLAT_COPY_LENGTH_MAX = 64;
 

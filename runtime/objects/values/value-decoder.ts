@@ -69,6 +69,19 @@ export class ValueDecoder {
     }
   }
 
+  /** See decodeNames() in value-codec.ts. */
+  decodeNames(bytes: Buffer, start: number): readonly string[] {
+    this.#bytes = bytes;
+    this.#at = start + 1;
+    this.#end = bytes.length;
+    try {
+      return this.#shape().names;
+    } finally {
+      this.#bytes = NO_BYTES;
+      this.#shapes = [];
+    }
+  }
+
   /** See decodeShaped() in value-codec.ts. */
   decodeShaped(
     bytes: Buffer,

@@ -2,12 +2,15 @@
 import type { FrozenBytes } from '../../../runtime/objects/base/object-state.ts';
 import {
   type Rebase,
+  type Steps,
   TABLE_HOOKS,
   type TableHooks,
 } from '../../../runtime/objects/base/table-state.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 
 const NUMBER_BYTES = 8;
+
+function* noSteps(): Steps {}
 
 export class NumberTable extends TangoObject<number | 'clear'> {
   static readonly typeName = 'number-table';
@@ -27,12 +30,12 @@ export class NumberTable extends TangoObject<number | 'clear'> {
 
   [TABLE_HOOKS](): TableHooks {
     return {
-      stateBytes: () => NUMBER_BYTES * (this.table.length + this.overlay.length),
-      overlayBytes: () => NUMBER_BYTES * this.overlay.length,
+      countBytes: () => NUMBER_BYTES * (this.table.length + this.overlay.length),
+      replacedShare: () => 0,
       freezeTable: (): FrozenBytes => ({
         pieces: [new Uint8Array(Float64Array.from(this.checkpoint()).buffer)],
       }),
-      restoringTable: (table) => ({ steps: [], end: () => this.#become(table, []) }),
+      restoringTable: (table) => ({ steps: noSteps(), end: () => this.#become(table, []) }),
       startRebase: () => this.#startRebase(),
     };
   }
@@ -67,8 +70,8 @@ export class NumberTable extends TangoObject<number | 'clear'> {
     return { onto: (table) => this.#rebase(table, recorded), cancel };
   }
 
-  *#rebase(table: Uint8Array | undefined, recorded: (number | 'clear')[]): Iterable<void> {
-    yield this.onRebaseStep();
+  *#rebase(table: Uint8Array | undefined, recorded: (number | 'clear')[]): Steps {
+    yield void this.onRebaseStep();
     if (table === undefined || recorded.includes('clear')) this.restore(this.checkpoint());
     else this.#become(table, recorded as number[]);
   }

@@ -57,19 +57,19 @@ export async function rebased(tango: Tango, object: object): Promise<void> {
 function observe(object: object, hooks: TableHooks): TableHooks {
   const count = (event: TableEvent) => counts.set(event, (counts.get(event) ?? 0) + 1);
   return {
-    stateBytes: () => hooks.stateBytes(),
-    overlayBytes: () => hooks.overlayBytes(),
+    countBytes: (enough) => hooks.countBytes(enough),
+    replacedShare: () => hooks.replacedShare(),
     freezeTable: () => hooks.freezeTable(),
-    restoringTable(table) {
+    restoringTable(table, share) {
       count('restored');
-      return hooks.restoringTable(table);
+      return hooks.restoringTable(table, share);
     },
     startRebase() {
       const rebase = hooks.startRebase();
       rebasing.set(object, (rebasing.get(object) ?? new Set<object>()).add(rebase));
       return {
-        *onto(table) {
-          yield* rebase.onto(table);
+        *onto(table, share) {
+          yield* rebase.onto(table, share);
           count(table === undefined ? 'shrunk' : 'rebased');
         },
         cancel() {

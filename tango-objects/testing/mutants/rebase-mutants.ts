@@ -26,13 +26,13 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a rebase runs inside a transaction',
     file: LARGE_VIEWS,
-    edits: [['playback.tryRunObjectCode(() => steps.next())', 'steps.next()']],
+    edits: [['playback.tryRunObjectCode(', '((run) => run())(']],
     seenBy: [TABLES, 'while a transaction uses the views'],
   },
   {
     what: 'an encoded overwrite revives a deleted entry of the table',
     file: 'tango-objects/tables/overlay',
-    edits: [[' || this.rows.row(entry) === DELETED)', ')']],
+    edits: [['entry >= 0 && this.rows.row(entry) !== DELETED)', 'entry >= 0)']],
     seenBy: ['tango-objects/tables/encoded-overwrites', 'survive a checkpoint'],
   },
   {

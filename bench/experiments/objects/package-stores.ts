@@ -1,0 +1,106 @@
+/**
+ * The records of the experiment `large-maps`, and the stores that hold them with the same two indexes. The
+ * records resemble a package index: most are small, a few have hundreds of files or a long description.
+ */
+import type { Tango, TangoHandle } from '../../../index.ts';
+import { loadPeer } from '../../stores/peer-packages.ts';
+import type { Sqlite } from '../../stores/sqlite.ts';
+
+export interface PackageOptions {
+  /** The URL of a tangolog build's index.js. If undefined, the store is SQLite. */
+  readonly build?: string | undefined;
+  readonly directory: string;
+  readonly isSorted?: boolean;
+  readonly historyBytes?: number | undefined;
+  /** The log to attach to, in a worker thread. */
+  readonly handle?: TangoHandle | undefined;
+}
+
+export type Package = ReturnType<typeof packageOf>;
+type Pairs = Iterable<readonly [string, Package]>;
+
+export interface PackageStore extends AsyncDisposable {
+  readonly tango?: Tango;
+  /** Stores the records, and resolves once they are on disk. */
+  put(pairs: Pairs): Promise<unknown>;
+  get(key: string): Package;
+  values(): Iterable<Package>;
+  /** Queries the index with one row per file. */
+  ownersOf(file: string): string[];
+}
+
+const TEXT = 'a short description of the package, and of what it is for; '.repeat(400);
+
+export const nameOf = (n: number): string => `lib${n % 1000}-package-${n}`;
+export const fileOf = (n: number, i: number): string => `/usr/share/doc/package-${n}/file-${i}.txt`;
+
+export function packageOf(n: number, mtime = 1.7e12 + n) {
+  const hash = Math.imul(n, 0x9e37_79b1) >>> 8;
+  const files = n % 1000 === 999 ? 300 : n % 10 === 9 ? 8 : 1;
+  const alternatives = (i: number) => [nameOf((hash + i) % 5000), `>= ${i}.${hash % 10}`];
+  return {
+    size: n,
+    mtime,
+    section: `section-${hash % 60}`,
+    description: TEXT.slice(0, n % 500 === 250 ? 20_000 : 20 + (hash % 160)),
+    depends: Array.from({ length: hash % 6 }, (_, i) => alternatives(i)),
+    files: Array.from({ length: files }, (_, i) => fileOf(n, i)),
+  };
+}
+
+export async function openPackages(options: PackageOptions): Promise<PackageStore> {
+  const { build, isSorted, handle, ...openOptions } = options;
+  if (build === undefined) return openSqlite(options.directory);
+  const { attach, open, TangoMap } = (await import(build)) as typeof import('../../../index.ts');
+  const tango = await (handle ? attach(handle) : open(openOptions));
+  const [by, each] = [({ section }: Package) => section, ({ files }: Package) => files];
+  // Earlier builds have no index versions.
+  const indexes =
+    'findKeys' in TangoMap.prototype
+      ? { section: { by, version: 1 }, file: { each, version: 1 } }
+      : { section: by, file: { each } };
+  const map = await (isSorted
+    ? tango.sortedMap<string, Package>('packages', { indexes })
+    : tango.map<string, Package>('packages', { indexes }));
+  return {
+    tango,
+    put: (pairs) => Promise.all(Array.from(pairs, ([key, value]) => map.set(key, value))),
+    get: (key) => map.get(key)!,
+    values: () => map.values(),
+    ownersOf: (file) => map.find('file', file).map(([key]) => key),
+    [Symbol.asyncDispose]: () => tango.close(),
+  };
+}
+
+function openSqlite(directory: string): PackageStore {
+  const database = new (loadPeer('better-sqlite3') as Sqlite)(`${directory}/packages.db`);
+  for (const pragma of ['journal_mode = WAL', 'synchronous = FULL']) database.pragma(pragma);
+  database.exec(`
+    CREATE TABLE IF NOT EXISTS packages (name TEXT PRIMARY KEY, section TEXT, value TEXT);
+    CREATE INDEX IF NOT EXISTS sections ON packages (section);
+    CREATE TABLE IF NOT EXISTS files (file TEXT, name TEXT, PRIMARY KEY (file, name)) WITHOUT ROWID`);
+  const select = database.prepare('SELECT value FROM packages WHERE name = ?').pluck();
+  const scan = database.prepare('SELECT value FROM packages').pluck();
+  const owners = database.prepare('SELECT name FROM files WHERE file = ?').pluck();
+  const replace = database.prepare('REPLACE INTO packages VALUES (?, ?, ?)');
+  const addFile = database.prepare('INSERT INTO files VALUES (?, ?)');
+  const deleteFile = database.prepare('DELETE FROM files WHERE file = ? AND name = ?');
+  const get = (name: string): Package => JSON.parse(select.get<string>(name) ?? 'null');
+  const { immediate: put } = database.transaction((pairs: Pairs) => {
+    for (const [name, value] of pairs) {
+      for (const file of get(name)?.files ?? []) deleteFile.run(file, name);
+      replace.run(name, value.section, JSON.stringify(value));
+      for (const file of value.files) addFile.run(file, name);
+    }
+  });
+  return {
+    // Let timers run between batches, as tangolog does.
+    put: (pairs) => new Promise((resolve) => setImmediate(resolve, put(pairs))),
+    get,
+    *values() {
+      for (const text of scan.iterate<string>()) yield JSON.parse(text);
+    },
+    ownersOf: (file) => owners.all(file) as string[],
+    [Symbol.asyncDispose]: async () => database.close(),
+  };
+}

@@ -1,0 +1,27 @@
+/** `tangolog vacuum`: calls `tango.vacuum()` on an existing store. */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
+import { STORE_NAME } from '../../runtime/store/store-file.ts';
+import { open } from '../../tango-objects/tango.ts';
+
+export interface Vacuumed {
+  /** The size of the store's file before and after the vacuum. */
+  readonly bytesBefore: number;
+  readonly bytes: number;
+  /** See VacuumResult. */
+  readonly skipped: readonly string[];
+}
+
+/** Rejects like open() and `tango.vacuum()`, or with ERR_INVALID_ARGUMENT if there is no store. */
+export async function vacuumStore(directory: string): Promise<Vacuumed> {
+  // Throws if there is no store, where open() would create one.
+  new ReadOnlyStore(directory)[Symbol.dispose]();
+  const fileBytes = (): number => statSync(join(directory, STORE_NAME)).size;
+  const bytesBefore = fileBytes();
+  // An automatic trim could remove entries of `log.append` before the vacuum refuses to.
+  await using tango = await open({ directory, processes: true, compaction: false });
+  const { skipped } = await tango.vacuum();
+  await tango.close();
+  return { bytesBefore, bytes: fileBytes(), skipped };
+}

@@ -1,0 +1,65 @@
+/** Splits an operation that sets a key into its parts, without decoding the value. */
+import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
+import { endOfValue, isLongText } from '../../runtime/objects/values/value-end.ts';
+import {
+  ASCII_TEXT,
+  type EncodedBytes,
+  SHORT_ARRAY,
+  SHORT_TEXT,
+  SMALL_INTEGER,
+} from '../../runtime/objects/values/value-format.ts';
+import {
+  SET,
+  SET_IF_ABSENT,
+  SET_IF_ABSENT_UNTIL,
+  SET_IF_VERSION,
+  SET_IF_VERSION_UNTIL,
+  SET_UNTIL,
+} from './map-operation.ts';
+
+/** For each operation that sets a key, the number of elements after its value. */
+const REST_LENGTHS = new Map([
+  [SET, 0],
+  [SET_IF_ABSENT, 0],
+  [SET_IF_VERSION, 1],
+  [SET_UNTIL, 1],
+  [SET_IF_ABSENT_UNTIL, 1],
+  [SET_IF_VERSION_UNTIL, 2],
+]);
+
+export interface EncodedSet {
+  readonly code: number;
+  readonly key: EncodedBytes;
+  readonly value: EncodedBytes;
+  /** The decoded elements after the value: an expected version, a deadline, or both. */
+  readonly rest: readonly unknown[];
+}
+
+/**
+ * Returns the parts of an operation, each of which can be decoded on its own. Returns undefined if that is
+ * not possible, if the operation sets no key, or if its value is no larger decoded than encoded.
+ */
+export function splitSet({ bytes, start, end }: EncodedBytes): EncodedSet | undefined {
+  const code = bytes[start + 1] - SMALL_INTEGER;
+  const restLength = REST_LENGTHS.get(code);
+  // An operation that contains references starts with another tag.
+  if (restLength === undefined || bytes[start] !== SHORT_ARRAY + 3 + restLength) return undefined;
+  const keyEnd = endOfValue(bytes, start + 2, end, false);
+  if (keyEnd < 0 || bytes[keyEnd] < ASCII_TEXT || bytes[keyEnd] >= SHORT_TEXT) return undefined;
+  const valueEnd = restLength === 0 ? end : endOfValue(bytes, keyEnd, end, true);
+  const rest: unknown[] = [];
+  let at = valueEnd;
+  while (at > keyEnd && rest.length < restLength) {
+    const next = endOfValue(bytes, at, end, false);
+    if (next >= 0) rest.push(decodeValue(bytes, at, next));
+    at = next;
+  }
+  if (at !== end || valueEnd <= keyEnd) return undefined;
+  const key = { bytes, start: start + 2, end: keyEnd };
+  return { code, key, value: { bytes, start: keyEnd, end: valueEnd }, rest };
+}
+
+/** Whether the bytes are a string or a small integer, which a table encodes exactly as an operation does. */
+export function isTableKey({ bytes, start }: EncodedBytes): boolean {
+  return bytes[start] >= SHORT_TEXT || isLongText(bytes[start]);
+}
