@@ -213,7 +213,9 @@ interface ReadLine {
   readonly fields: Fields;
 }
 
-/** Parses the input lines, and yields one or more at a time. With `isPartial`, skips a truncated last line. */
+/**
+ * Parses the input lines, and yields one or more at a time. With `isPartial`, skips a truncated last line.
+ */
 async function* readLines(
   source: AsyncIterable<Uint8Array>,
   isPartial: boolean,

@@ -1,7 +1,7 @@
 /**
  * Splits a byte stream into lines of text. It accepts UTF-8, and the UTF-16 that some editors and
- * spreadsheets write, with or without a byte-order mark and with any line endings. Only the lines of one chunk
- * are in memory at a time, unless the lines end in a carriage return without a line feed.
+ * spreadsheets write, with or without a byte-order mark and with any line endings. Only the lines of one
+ * chunk are in memory at a time, unless the lines end in a carriage return without a line feed.
  */
 import { TextDecoder } from 'node:util';
 import { LineError } from '../../tango-objects/export/class-lines.ts';

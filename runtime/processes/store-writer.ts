@@ -173,7 +173,9 @@ export class StoreWriter {
     return this.rearrange(shrinkStep) === true;
   }
 
-  /** Runs `step` on the file, or returns undefined after a step that has to precede it. Throws like write(). */
+  /**
+   * Runs `step` on the file, or returns undefined after a step that has to precede it. Throws like write().
+   */
   rearrange<T>(step: FileStep<T>): T | undefined {
     const writer = this.#syncedWriter();
     const started = withoutOriginals(this.#parts.cursor.segments.read());

@@ -1,12 +1,15 @@
 /** Tests that a store's file shrinks, and that no crash or failure during shrinking loses data. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { DAMAGED } from '../../actors/message.ts';
 import { Random } from '../../actors/simulation/random.ts';
+import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
 import { BatchWriter } from './batch-writer.ts';
+import { Erasure } from './file-vacuum.ts';
 import { segmentOffset } from './segments.ts';
-import { isWorthShrinking, ShrinkSchedule, shrinkStep } from './shrinking.ts';
+import { type FileStep, isWorthShrinking, ShrinkSchedule, shrinkStep } from './shrinking.ts';
 import { STORE_NAME } from './store-file.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { entryWith, payloadFor, smallShape } from './testing/store-entries.ts';
@@ -47,15 +50,15 @@ function mostlyFree(random: Random): Store {
 }
 
 /** Shrinks the file, with random batches written between the steps. */
-function shrink({ run, model }: Store, random: Random): void {
+function shrink({ run, model }: Store, random: Random, step: FileStep<boolean> = shrinkStep): void {
   const writeEmpty = (beginsSegment: boolean): void => {
     const batch = new BatchWriter(BATCH_HEADER_BYTES);
     const { trimMark } = model.synced;
-    const step = model.begin({ contents: [], trimmed: [], trimMark, window: 0 });
-    run.writer.write(batch, { trimMark, threads: step.serial, window: 0 }, beginsSegment);
-    model.settle(step);
+    const begun = model.begin({ contents: [], trimmed: [], trimMark, window: 0 });
+    run.writer.write(batch, { trimMark, threads: begun.serial, window: 0 }, beginsSegment);
+    model.settle(begun);
   };
-  while (!shrinkStep(run.writer, { writeEmpty, blocking: (call) => call() })) {
+  while (!step(run.writer, { writeEmpty, blocking: (call) => call() })) {
     if (random.chance(0.3)) run.write([entryWith(run.writer.mark, new Uint8Array(900))]);
   }
 }
@@ -98,6 +101,42 @@ shrinking('loses nothing in a crash before any call', () => {
     shrink(store, random);
     assert.is(disk.calls.counts.truncate, 1);
   }
+});
+
+/** Runs the steps with which a vacuum shrinks and erases the file. Returns their outcome. */
+function erase(store: Store, random: Random): number | undefined {
+  const erasure = new Erasure();
+  let outcome: number | undefined;
+  shrink(store, random, (writer, calls) => (outcome = erasure.step(writer, calls)) !== undefined);
+  return outcome;
+}
+
+shrinking(
+  'a vacuum erases all trimmed segments, and loses nothing in a crash before any call',
+  () => {
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const random = new Random(seed);
+      const store = opened();
+      const { disk, model } = store;
+      fill(store, random, 24, 8);
+      disk.calls.before = () => {
+        for (let i = 0; i < IMAGES_PER_CALL; i++) recover(disk.crashed(random), model, random);
+      };
+      assert.is(erase(store, random), SlotOutcome.OK);
+      const bytes = Buffer.from(disk.crashed(random).contents(STORE_NAME));
+      for (let i = 1; i < 11; i++) assert.not(bytes.includes(Buffer.alloc(8, i)), `entry=${i}`);
+    }
+  },
+);
+
+shrinking('a vacuum does not erase the batches after a damaged header', () => {
+  const random = new Random(1);
+  const store = opened();
+  fill(store, random, 12, 12);
+  const { file, segments } = store.run.writer;
+  file.write(Uint8Array.of(1, 2, 3, 4), segmentOffset(segments.used[0].index, SHAPE.segmentBytes));
+  assert.is(erase(store, random), DAMAGED);
+  assert.ok(Buffer.from(store.disk.contents(STORE_NAME)).includes(Buffer.alloc(200, 1)));
 });
 
 shrinking('loses nothing if any call fails', () => {

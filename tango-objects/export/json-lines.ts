@@ -37,7 +37,9 @@ export function parseLine(text: string): Fields {
   );
 }
 
-/** Whether `json` gives exactly `text` again, as for the lines of an export. Then parsing has lost nothing. */
+/**
+ * Whether `json` gives exactly `text` again, as for the lines of an export. Then parsing has lost nothing.
+ */
 function isExact(json: Json, text: string): boolean {
   return isShallow(json, JSON_DEPTH_MAX) && JSON.stringify(json) === text;
 }

@@ -179,11 +179,11 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
 export const HOT_BYTES_MAX = 8 * 2 ** 20;
 const ENTRY_BYTES = 160;
 /**
- * Once the cache has overflowed, it admits one entry per this many misses. Keys that are read often still get
- * in soon, but reads of random keys no longer fill the heap with values that are never read again. The gain
- * shows in `tangolog bench large-maps --full`, row "get, random keys".
+ * After its first EAGER_BYTES, the cache admits one entry per this many misses. Keys that are read often
+ * still get in soon, but reads of random keys do not fill the heap with values that are never read again. The
+ * gain shows in `tangolog bench large-maps --full`, rows "RSS" and "get, random keys".
  */
-const MISSES_PER_ADMISSION = 31;
+const [EAGER_BYTES, MISSES_PER_ADMISSION] = [2 ** 20, 31];
 const NOT_DECODED = Symbol('not decoded');
 
 class FoundEntry {
@@ -248,9 +248,9 @@ class HotEntries {
       this.#byKey.clear();
       this.#byNumber.clear();
       this.#bytes = 0;
-      this.#missesPerAdmission = MISSES_PER_ADMISSION;
     }
     this.#bytes += bytes;
+    if (this.#bytes > EAGER_BYTES) this.#missesPerAdmission = MISSES_PER_ADMISSION;
     return true;
   }
 }

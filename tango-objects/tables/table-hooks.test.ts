@@ -118,7 +118,7 @@ tables('the cache is limited by bytes', () => {
   const { entries } = new View(records(6, 'x'.repeat(HOT_BYTES_MAX / 4))).restored();
   const first = entries.get('key0');
   assert.is(entries.get('key0'), first);
-  for (let n = 1; n < 6; n++) entries.get(`key${n}`);
+  for (let i = 0; i < 200; i++) entries.get(`key${1 + (i % 5)}`);
   assert.is.not(entries.get('key0'), first);
   for (let i = 0; i < 100; i++) entries.has('key0');
   assert.is(entries.get('key0'), entries.get('key0'), 'a hot key is admitted again');

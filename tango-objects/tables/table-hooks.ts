@@ -16,7 +16,7 @@ import {
   type HeapEntries,
   mapCursor,
 } from '../map/versioned-entries.ts';
-import { ByteCount } from './byte-count.ts';
+import { ByteCount, TABLE_ENTRY_BYTES } from './byte-count.ts';
 import { EntryTable } from './entry-table.ts';
 import { Overlay } from './overlay.ts';
 import { OverlayRebase, overlayOn, type TableHost } from './overlay-rebase.ts';
@@ -49,6 +49,7 @@ export class EntryTableHooks<K, V> implements TableHooks {
     if (size > this.#entriesMax) return 0;
     // Counting everything takes long, so it is skipped for a table that is far below the limit.
     const mayBeTooLarge = (rows?.table.bytes.length ?? this.#bytesMax) > this.#bytesMax / 2;
+    if (!mayBeTooLarge && size * TABLE_ENTRY_BYTES >= enough) return size * TABLE_ENTRY_BYTES;
     const count = new ByteCount(mayBeTooLarge ? Math.max(enough, this.#bytesMax + 1) : enough);
     if (rows !== undefined) countRows(rows, count);
     for (const entry = added.cursor(); !count.isEnough && entry.advance(BEFORE_ALL_DEADLINES); )

@@ -76,6 +76,9 @@ export function firstSlot(hash: number, slots: number): number {
   return ((hash >>> 0) * 2 ** -32 * slots) | 0;
 }
 
+/** A loop copies this many bytes in the time that it takes to create a view for a native copy. */
+const LOOPED_BYTES_MAX = 64;
+
 /** Copies [start, end) of `source` to offset `at` of `target`, and returns the offset after the copy. */
 export function copyBytes(
   source: Uint8Array,
@@ -84,6 +87,8 @@ export function copyBytes(
   target: Uint8Array,
   at: number,
 ): number {
-  target.set(new Uint8Array(source.buffer, source.byteOffset + start, end - start), at);
+  if (end - start <= LOOPED_BYTES_MAX)
+    for (let i = start; i < end; i++) target[at + i - start] = source[i];
+  else target.set(new Uint8Array(source.buffer, source.byteOffset + start, end - start), at);
   return at + end - start;
 }

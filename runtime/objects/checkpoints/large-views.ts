@@ -57,7 +57,7 @@ export class LargeViews {
 
   /** Whether any object is known to be large, including the objects that this thread has not opened. */
   get usesTables(): boolean {
-    return this.#tabled.size > 0 || !this.isEmpty;
+    return this.#tabled.size > 0 || this.#context.client.memory.views.hasLargeView();
   }
 
   /** Whether the last checkpoint has no table for one of the large views. */
@@ -137,6 +137,7 @@ export class LargeViews {
     const isHealthy = this.#context.hosted.healthy(object) !== undefined;
     if (!isHealthy) view.cancelRebases();
     const isListed = isHealthy && (view.isLarge || view.hasTable || view.running !== undefined);
+    if (isListed) this.#context.client.memory.views.setHasLargeView();
     if (isListed) this.#views.set(object, view);
     else this.#views.delete(object);
   }

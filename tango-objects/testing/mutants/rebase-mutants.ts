@@ -36,6 +36,27 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
     seenBy: ['tango-objects/tables/encoded-overwrites', 'survive a checkpoint'],
   },
   {
+    what: 'an index reuses the rows of an entry that has changed',
+    file: 'tango-objects/map/table-index-builder',
+    edits: [[' && earlier?.entries.version(before) === entries.version(entry)', '']],
+    seenBy: ['tango-objects/map/shared-indexes', 'only the changed entries'],
+  },
+  {
+    what: 'threads share indexes that have different versions',
+    file: 'tango-objects/map/key-indexes',
+    edits: [['this.#names[i], index.version,', 'this.#names[i],']],
+    seenBy: ['tango-objects/map/shared-indexes', 'another version'],
+  },
+  {
+    what: 'a vacuum leaves the old entries in the segment of its checkpoint',
+    file: 'runtime/store/file-vacuum',
+    edits: [
+      ['used[used.length - 1].first >= position', 'true'],
+      ['used[0].first < position', 'false'],
+    ],
+    seenBy: ['cli/store-tools/vacuum', 'once the class is known'],
+  },
+  {
     what: 'a value gets a shape whose property names are in another order',
     file: 'tango-objects/tables/table-writer',
     edits: [['hasPrefix(bytes, start, prefixOf(names))', 'true']],
