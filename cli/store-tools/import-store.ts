@@ -160,12 +160,15 @@ async function writeObjects(
   const marks = new ExportMarks();
   const sizes = isMark(fields) ? withLineNumber(number, () => marks.read(fields)) : undefined;
   const logBytes = chosen ?? sizes?.logBytes;
-  const options: OpenOptions = { ...sizes, logBytes, directory, durability: 'later' };
+  // Without a limit, earlier checkpoints would only write the same data several times.
+  const compaction = logBytes === undefined || logBytes === Infinity ? false : undefined;
+  const options: OpenOptions = { ...sizes, logBytes, directory, durability: 'later', compaction };
   await using tango = await open(options).catch((error) => {
     throw sizes === undefined ? error : lineError(number, error as Error);
   });
   const mayExceed = logBytes !== undefined && chosen === undefined && marks.isFromTangolog;
-  const dataBytesMax = tango.stats().memory.limit;
+  // Reading the limit starts to measure the objects periodically.
+  const dataBytesMax = mayExceed ? tango.stats().memory.limit : Infinity;
   const { usage } = new LogMemory(tango.handle.buffers);
   if (mayExceed) usage.setLimit(Number.POSITIVE_INFINITY);
   const objects = new NewObjects(tango, marks);

@@ -2,7 +2,7 @@
  * The part of `tango.vacuum()` that the journal, or the maintainer of a shared store, runs on the file
  * (protocol.md#vacuum). Other batches may be written between the steps.
  *
- *   JOURNAL_SPLIT   begins a new segment, so that no later position shares a segment with one below `position`
+ *   JOURNAL_SPLIT   begins a new segment, so that later positions share none with those below `position`
  *   JOURNAL_ERASE   shrinks the file, and writes zeros over every byte that is not in a batch in use
  *
  * The file is a valid store after every disk call. If the thread dies, the request is sent again.

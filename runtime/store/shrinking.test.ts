@@ -124,7 +124,9 @@ shrinking(
       };
       assert.is(erase(store, random), SlotOutcome.OK);
       const bytes = Buffer.from(disk.crashed(random).contents(STORE_NAME));
-      for (let i = 1; i < 11; i++) assert.not(bytes.includes(Buffer.alloc(8, i)), `entry=${i}`);
+      const [{ first }] = store.run.writer.segments.used;
+      assert.ok(first > 8);
+      for (let i = 1; i < first; i++) assert.not(bytes.includes(Buffer.alloc(8, i)), `entry=${i}`);
     }
   },
 );

@@ -41,7 +41,8 @@ export function parseLine(text: string): Fields {
  * Whether `json` gives exactly `text` again, as for the lines of an export. Then parsing has lost nothing.
  */
 function isExact(json: Json, text: string): boolean {
-  return isShallow(json, JSON_DEPTH_MAX) && JSON.stringify(json) === text;
+  const isShort = text.length < 2 * JSON_DEPTH_MAX;
+  return (isShort || isShallow(json, JSON_DEPTH_MAX)) && JSON.stringify(json) === text;
 }
 
 function isShallow(json: Json, levels: number): boolean {

@@ -462,17 +462,14 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    *   because the value alone may have the maximum size of a change. The deadline is set even if the key
    *   existed.
    */
-  async importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
+  importEntry(key: K, value: V, deadline = NEVER): Promise<boolean> {
     const normalized = this.keyOf(key);
     const added = this.change<boolean>(ifAbsentOperation(normalized, this.#encode(value), NEVER), [
       normalized,
     ]);
     if (deadline === NEVER) return added;
-    const [isNew] = await Promise.all([
-      added,
-      this.change([TOUCH, normalized, deadline], [normalized]),
-    ]);
-    return isNew;
+    const touched = this.change([TOUCH, normalized, deadline], [normalized]);
+    return Promise.all([added, touched]).then(([isNew]) => isNew);
   }
 
   /** Implements getMany() for keys that keyOf() has normalized. */
