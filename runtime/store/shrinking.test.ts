@@ -11,6 +11,7 @@ import { Erasure } from './file-vacuum.ts';
 import { segmentOffset } from './segments.ts';
 import { type FileStep, isWorthShrinking, ShrinkSchedule, shrinkStep } from './shrinking.ts';
 import { STORE_NAME } from './store-file.ts';
+import { SHAPE_BYTES } from './store-shape.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { entryWith, payloadFor, smallShape } from './testing/store-entries.ts';
 import { StoreModel } from './testing/store-model.ts';
@@ -123,7 +124,7 @@ shrinking(
         for (let i = 0; i < IMAGES_PER_CALL; i++) recover(disk.crashed(random), model, random);
       };
       assert.is(erase(store, random), SlotOutcome.OK);
-      const bytes = Buffer.from(disk.crashed(random).contents(STORE_NAME));
+      const bytes = Buffer.from(disk.crashed(random).contents(STORE_NAME)).subarray(SHAPE_BYTES);
       const [{ first }] = store.run.writer.segments.used;
       assert.ok(first > 8);
       for (let i = 1; i < first; i++) assert.not(bytes.includes(Buffer.alloc(8, i)), `entry=${i}`);

@@ -21,7 +21,7 @@ interface Opened {
 const [BATCH, MAPS, FOLDERS] = [1000, 1000, 100];
 
 const KINDS = {
-  async '1,000 maps'(tango: Tango): Promise<Opened> {
+  async maps(tango: Tango): Promise<Opened> {
     const maps = await Promise.all(Array.from({ length: MAPS }, (_, i) => tango.map(`map${i}`)));
     return {
       add: (n, value) => maps[n % MAPS].set(nameOf(n), value),

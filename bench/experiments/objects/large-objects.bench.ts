@@ -8,7 +8,7 @@ import type { Task } from './large-objects-process.ts';
 const run = runnerOf<Task>(new URL('./large-objects-process.js', import.meta.url));
 
 const SIZE_FACTOR = 10;
-const KINDS: readonly Task['kind'][] = ['1,000 maps', 'list', 'queue', 'namespace', 'jobs'];
+const KINDS: readonly Task['kind'][] = ['maps', 'list', 'queue', 'namespace', 'jobs'];
 /** `elements` is the smaller size. */
 const parameters = { elements: { quick: 100, default: 5000, full: 30_000 } } as const;
 
