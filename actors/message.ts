@@ -51,7 +51,7 @@ export const MessageType = {
 export type MessageType = (typeof MessageType)[keyof typeof MessageType];
 
 /** The outcomes of JOURNAL_ERASE if positions below its own are still in use, and if a segment is damaged. */
-export const [STILL_IN_USE, DAMAGED] = [1, 2];
+export const [STILL_IN_USE, DAMAGED] = [60, 61];
 
 export type RequestHead = Pick<
   Message,

@@ -348,8 +348,9 @@ export class Tango extends RuntimeTango {
 
   /**
    * Lists the objects of all threads and processes in order of creation, without opening them. Locks are
-   * not listed. The sizes are measured in the background. The call waits up to 500 ms for a measurement, so
-   * `bytes` may be out of date. `elements` is present only for objects that are open in this thread.
+   * not listed. If the log has changed, the call encodes all objects in time slices to measure them, so do
+   * not poll it often in a large store. `bytes` is out of date only if damage prevents that. `elements` is
+   * present only for objects that are open in this thread.
    *
    * @throws `ERR_CLOSED` if the log is closed.
    * @example

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import type { Tango } from '../../tango-objects/tango.ts';
-import { OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../../tango-objects/testing/support/opened-logs.ts';
 import { vacuumStore } from './vacuum-store.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '20000';
@@ -70,6 +70,18 @@ test('the command vacuums a closed store, again and again', async () => {
   assert.equal([first.bytes, fileOf().includes(SECRET)], [fileOf().length, false]);
   assert.ok((await vacuumStore(logs.directory)).bytes <= first.bytes);
   await checkData();
+});
+
+test('writes no checkpoint while an old position is held, and then gives up', async () => {
+  const tango = await logs.openWithThreads({ directory: logs.directory });
+  await (await tango.map('map')).set(1, 1);
+  const { holds, client } = viewsOf(tango);
+  holds.hold(0);
+  await rejects(tango.vacuum(), { code: 'ERR_TIMEOUT' });
+  assert.is(client.memory.counters.sumOf('checkpoints'), 0);
+  const vacuumed = tango.vacuum();
+  holds.release(0);
+  await vacuumed;
 });
 
 test('refuses to remove entries from log.append', async () => {

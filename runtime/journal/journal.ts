@@ -330,9 +330,9 @@ export class Journal implements Actor {
     this.#answer(SlotOutcome.OK, hasGrown);
     if (hasWritten || this.#upkeep.isAtQuota) this.#ensureReserve(steps);
     steps.markDurable();
-    const shrinks =
+    const rearranges =
       this.#vacuum.hasRequests || (!hasGrown && this.#upkeep.isShrinkDue(steps.writer));
-    if (shrinks && !this.#tryShrink(steps)) return true;
+    if (rearranges && !this.#tryRearrange(steps)) return true;
     const { index, count } = steps.writer.segments;
     // Keep the lock if there is no spare segment, because callers would use the end of this segment, which is
     // then reserved (RESERVED_SHARE in segment-writer.ts).
@@ -341,7 +341,7 @@ export class Journal implements Actor {
       steps.handOver();
       writeLock.transfer(WriteLockState.JOURNAL, WriteLockState.FREE);
     }
-    return hasWritten || hasGrown || shrinks;
+    return hasWritten || hasGrown || rearranges;
   }
 
   /** Returns the most free space that a JOURNAL_GROW request asks for, or 0. */
@@ -376,7 +376,7 @@ export class Journal implements Actor {
    * Runs one step of a vacuum or of shrinking. Returns false if the disk was too full; the file must then be
    * read again.
    */
-  #tryShrink(steps: JournalStep): boolean {
+  #tryRearrange(steps: JournalStep): boolean {
     const { context } = this.#client;
     try {
       if (this.#vacuum.hasRequests)

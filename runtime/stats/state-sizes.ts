@@ -111,17 +111,24 @@ export class StateSizes {
   }
 
   *#measureUpTo(tail: Position): Procedure<void> {
+    const { client, playback } = this.#views;
     // A checkpoint or a trim may interrupt a measurement.
     while (this.#isOpen && this.#measuredAt < tail) {
-      const trimMark = this.#views.client.memory.sequencer.trimMark();
+      const trimMark = client.memory.sequencer.trimMark();
       try {
         if (!this.#isMeasuring) yield* this.#measure();
       } catch (error) {
         // A damaged object must not prevent the others from being listed.
-        if (!isTrimmedError(error) || this.#views.client.memory.sequencer.trimMark() === trimMark)
-          return;
+        if (!isTrimmedError(error) || client.memory.sequencer.trimMark() === trimMark) return;
       }
-      if (this.#measuredAt < tail) yield* pause(1);
+      if (this.#measuredAt >= tail) return;
+      // In a busy log, one checkpoint may follow another. Each of them has measured the objects too.
+      const newest = yield* newestCheckpoint(client, playback.loader);
+      if (newest !== undefined && newest.covered >= tail) {
+        this.#sizes = yield* this.#upperBound();
+        return;
+      }
+      yield* pause(1);
     }
   }
 
@@ -157,7 +164,7 @@ export class StateSizes {
   *#upperBound(): Procedure<Sizes> {
     const { client, playback } = this.#views;
     const newest = yield* newestCheckpoint(client, playback.loader);
-    const sections = yield* lastSections(this.#views.client, this.#views.playback.loader);
+    const sections = yield* lastSections(client, playback.loader);
     const bytes = new Map(Array.from(sections, ([object, { bytes }]) => [object, bytes]));
     return { used: dataBytesOf(bytes.values()) + client.space.used(newest?.position), bytes };
   }

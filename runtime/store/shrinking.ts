@@ -45,7 +45,7 @@ export function isWorthShrinking({ count, usedCount }: SegmentCounts): boolean {
 export function shrinkStep(writer: SegmentWriter, { writeEmpty, blocking }: ShrinkCalls): boolean {
   const { segments } = writer;
   const count = segments.usedCount + FREE_RETAINED;
-  if (count >= segments.count) return true;
+  if (count >= segments.count || segments.count > MOVABLE_MAX) return true;
   if (!writer.hasBegunSegment || (segments.index ?? 0) >= count) writeEmpty(true);
   else if (segments.highest >= count) blocking(() => writer.moveHighest());
   else {

@@ -4,7 +4,7 @@
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { decodeKey, encodeKey } from '../../runtime/objects/values/object-key.ts';
-import type { Cursor, HeapEntries } from '../map/versioned-entries.ts';
+import type { Cursor, VersionedEntries } from '../map/versioned-entries.ts';
 import { GrowingMap } from './growing-map.ts';
 import { HashTable, MAP_MAX } from './hash-table.ts';
 
@@ -27,7 +27,7 @@ function isEncoded(id: KeyId): boolean {
  * A map in which object keys are equal if their encodings are equal. Reading, setting and deleting a key
  * are O(1), apart from encoding an object key. Iteration is in insertion order.
  */
-export class KeyedMap<K, V> implements HeapEntries<K, V> {
+export class KeyedMap<K, V> implements VersionedEntries<K, V> {
   readonly #mapMax: number;
   #entries: HashTable<KeyId, V>;
   /**

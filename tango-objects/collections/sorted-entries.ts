@@ -7,14 +7,14 @@ import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
 import { RangeCursor } from '../map/range-cursor.ts';
 import type { RankedEntries } from '../map/ranked-cursor.ts';
-import { type HeapEntries, NEVER } from '../map/versioned-entries.ts';
+import { NEVER, type VersionedEntries } from '../map/versioned-entries.ts';
 import { compareKeys } from './key-order.ts';
 import { SortedNode } from './sorted-node.ts';
 
 /** The default maximum number of rows in a node. The limit keeps changes O(log n): docs/guides/objects.md. */
 const WIDTH = 48;
 
-export class SortedEntries<K, V> implements HeapEntries<K, V>, RankedEntries<K, V> {
+export class SortedEntries<K, V> implements VersionedEntries<K, V>, RankedEntries<K, V> {
   readonly #compare: (one: K, other: K) => number;
   readonly #width: number;
   /**

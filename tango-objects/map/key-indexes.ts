@@ -84,7 +84,7 @@ export class KeyIndexes<K, V> {
    */
   *load(share: ShareIndexes, previous: KeyIndexes<K, V> | undefined, reusesRows: boolean): Steps {
     const entries = this.#entries.rows?.table;
-    if (entries === undefined) return;
+    if (entries === undefined) return this.inheritUse(previous);
     const table = { entries, decode: this.#decode };
     const earlier = previous && reusesRows ? previous.#loaded : undefined;
     const built = yield* share(this.#sharedNames(), (missing) =>
@@ -95,9 +95,14 @@ export class KeyIndexes<K, V> {
       ),
     );
     this.#loaded = { ...table, rows: built.map((bytes) => new TableIndexRows(bytes)) };
-    if (previous !== undefined) this.#isQueried = previous.#isQueried;
+    this.inheritUse(previous);
     if (this.#isQueried) this.#track();
     else this.stopTrackingIfUnused();
+  }
+
+  /** Keeps tracking changes if `previous`, which these indexes replace, has been queried. */
+  inheritUse(previous: KeyIndexes<K, V> | undefined): void {
+    if (previous !== undefined) this.#isQueried = previous.#isQueried;
   }
 
   /** Discards the records until the first query. Call it outside speculation. */

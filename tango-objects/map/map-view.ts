@@ -59,7 +59,12 @@ import {
 } from './map-operation.ts';
 import { checkMapOptions, type MapOptions, type ValueCodec } from './map-options.ts';
 import { isRanked } from './ranked-cursor.ts';
-import { BEFORE_ALL_DEADLINES, type HeapEntries, mapCursor, NEVER } from './versioned-entries.ts';
+import {
+  BEFORE_ALL_DEADLINES,
+  mapCursor,
+  NEVER,
+  type VersionedEntries,
+} from './versioned-entries.ts';
 
 /** An entry that was parsed from a checkpoint. */
 export type StoredEntry<K> = readonly [
@@ -105,7 +110,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   /** @internal `compare` is the order of the keys. The default is insertion order. */
   constructor(
     binding: ObjectBinding,
-    entries: HeapEntries<K, StoredValue>,
+    entries: VersionedEntries<K, StoredValue>,
     compare?: (one: K, other: K) => number,
     where: MapOptions['values'] = 'memory',
   ) {
@@ -264,10 +269,12 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
       code === SET_UNTIL || code === SET_IF_ABSENT_UNTIL || code === SET_IF_VERSION_UNTIL;
     const deadline = hasDeadline ? (rest[rest.length - 1] as number) : NEVER;
     const key = isTableKey(set.key) ? set.key : this.#tableKeyOf(set.key);
-    const row = (this.#packer ??= new RowPacker()).pack(key, value, position, deadline);
     if (hasDeadline) this.watchDeadlines();
-    if (code !== SET && !this.hasEffect([code, row.key, row, ...rest] as unknown as Operation<K>))
-      return false;
+    if (code !== SET) {
+      const operation = [code, decodeValue(key.bytes, key.start, key.end), undefined, ...rest];
+      if (!this.hasEffect(operation as unknown as Operation<K>)) return false;
+    }
+    const row = (this.#packer ??= new RowPacker()).pack(key, value, position, deadline);
     if (stored instanceof Overlay) stored.setPacked(row);
     else stored.set(row.key as K, row, position, deadline);
     if (indexes?.isTracking) indexes.setStored(row.key as K, row);
@@ -325,6 +332,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
       },
       end: () => {
         this.#replace(entries);
+        indexes?.inheritUse(this.indexes);
         this.indexes = indexes;
       },
     };

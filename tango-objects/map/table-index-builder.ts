@@ -41,12 +41,16 @@ export function* buildIndexes<K, V>(
   const collectors = definitions.map((definition) => new RowCollector(table, definition));
   /** For each entry of the earlier table, its number in this table, or CHANGED. */
   const renumbered = new Int32Array(earlier?.entries.size ?? 0).fill(CHANGED);
+  // Run a function that has thrown again, so that a passing failure does not last.
+  const failed = new Set(
+    earlier?.rows.flatMap((rows) => [...rows.entries.subarray(rows.failedFrom)]),
+  );
   for (let entry = 0, next = 0; entry < entries.size; entry++) {
     const before = earlier?.entries.findSame(entries, entry, next) ?? CHANGED;
     if (before >= 0) next = before + 1;
     // A version is the position of the log entry that set the key, so equal versions have equal values.
-    if (before >= 0 && earlier?.entries.version(before) === entries.version(entry))
-      renumbered[before] = entry;
+    const isSame = before >= 0 && earlier?.entries.version(before) === entries.version(entry);
+    if (isSame && !failed.has(before)) renumbered[before] = entry;
     else {
       const [key, stored] = [entries.key(entry) as K, entries.value(entry)];
       for (const collector of collectors) collector.add(entry, key, stored);

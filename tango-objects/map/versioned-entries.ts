@@ -19,7 +19,7 @@ export interface Cursor<K, V> {
   advance(now: number): boolean;
 }
 
-/** Implemented by the HeapEntries for small maps, and by the overlays in tables/ for large maps. */
+/** Implemented by the VersionedEntries for small maps, and by the overlays in tables/ for large maps. */
 export interface VersionedEntries<K, V> {
   readonly size: number;
   /** A lower bound for all deadlines. It may belong to a removed entry, until due() corrects it. */
@@ -41,11 +41,8 @@ export interface VersionedEntries<K, V> {
   /** Returns a cursor over a snapshot of the entries, in O(1). The cursor need not be closed. */
   cursor(): Cursor<K, V>;
   /** Returns a new, empty collection with the same kind of order. */
-  createEmpty(): HeapEntries<K, V>;
+  createEmpty(): VersionedEntries<K, V>;
 }
-
-/** Entries that are not in a table: a KeyedMap for an unsorted map, and SortedEntries for a sorted map. */
-export type HeapEntries<K, V> = VersionedEntries<K, V>;
 
 /** Yields `pick(entry)` for every entry, including the entries that are due. */
 export function* mapCursor<K, V, T>(

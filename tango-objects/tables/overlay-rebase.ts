@@ -7,7 +7,11 @@ import { compareKeys } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
 import type { RankedCursor, RankedEntries } from '../map/ranked-cursor.ts';
-import { BEFORE_ALL_DEADLINES, type Cursor, type HeapEntries } from '../map/versioned-entries.ts';
+import {
+  BEFORE_ALL_DEADLINES,
+  type Cursor,
+  type VersionedEntries,
+} from '../map/versioned-entries.ts';
 import { EntryTable } from './entry-table.ts';
 import { MergedCursor, MergedKeys } from './merged-cursor.ts';
 import { type Change, ChangeRecorder, Overlay } from './overlay.ts';
@@ -27,7 +31,7 @@ const STEP_ITEMS_MAX = 256;
 
 /** Returns the kind of overlay that suits `added`. */
 export function overlayOn<K, V>(
-  added: HeapEntries<K, V>,
+  added: VersionedEntries<K, V>,
   table: EntryTable | undefined,
 ): Overlay<K, V> {
   return added instanceof SortedEntries
@@ -88,7 +92,7 @@ export class OverlayRebase<K, V> implements Rebase {
 function attach<K, V>(host: TableHost<K, V>, recorder: ChangeRecorder<K>): void {
   const entries = host.entries();
   const overlay: Overlay<K, V> =
-    entries instanceof Overlay ? entries : overlayOn(entries as HeapEntries<K, V>, undefined);
+    entries instanceof Overlay ? entries : overlayOn(entries as VersionedEntries<K, V>, undefined);
   overlay.recorders.push(recorder);
   if (overlay !== entries) host.replace(overlay);
 }

@@ -14,7 +14,7 @@ import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { KeyRange } from '../map/key-range.ts';
 import { nextDeadline } from '../map/map-growth.ts';
 import { isRanked, type RankedEntries } from '../map/ranked-cursor.ts';
-import { type Cursor, type HeapEntries, mapCursor, NEVER } from '../map/versioned-entries.ts';
+import { type Cursor, mapCursor, NEVER, type VersionedEntries } from '../map/versioned-entries.ts';
 import type { IndexBuilder, ViewEntries } from './table-access.ts';
 import { EntryTableHooks } from './table-hooks.ts';
 import { TABLE_BYTES_MAX } from './table-layout.ts';
@@ -57,7 +57,7 @@ function valueNumbered(n: number): unknown {
 class Comparison {
   readonly #random: Random;
   readonly #keyCount: number;
-  readonly #model: HeapEntries<unknown, unknown>;
+  readonly #model: VersionedEntries<unknown, unknown>;
   #entries: Entries;
   readonly #hooks: EntryTableHooks<unknown, unknown>;
   readonly #scopes: [Undo, Undo][] = [];
@@ -66,7 +66,7 @@ class Comparison {
   #rebase: Rebase | undefined;
   switches = 0;
 
-  constructor(model: HeapEntries<unknown, unknown>, random: Random, keyCount: number) {
+  constructor(model: VersionedEntries<unknown, unknown>, random: Random, keyCount: number) {
     this.#random = random;
     this.#keyCount = keyCount;
     this.#model = model;

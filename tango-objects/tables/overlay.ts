@@ -8,13 +8,13 @@ import { TextWindow } from '../../runtime/objects/values/text-window.ts';
 import { encodeToRange } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { isRanked } from '../map/ranked-cursor.ts';
-import { type Cursor, type HeapEntries, NEVER } from '../map/versioned-entries.ts';
+import { type Cursor, NEVER, type VersionedEntries } from '../map/versioned-entries.ts';
 import type { EntryTable } from './entry-table.ts';
 import { PackedRow, RowPacker, type RowPage } from './packed-rows.ts';
 import { RowTree } from './row-tree.ts';
 import { DELETED, type Row, type ViewEntries } from './table-access.ts';
 
-export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
+export class Overlay<K, V, Added extends VersionedEntries<K, V> = VersionedEntries<K, V>>
   implements ViewEntries<K, V>
 {
   readonly added: Added;
@@ -151,7 +151,7 @@ export class Overlay<K, V, Added extends HeapEntries<K, V> = HeapEntries<K, V>>
     return this.rows === undefined ? added : new TableCursor(this.rows.snapshot(), added);
   }
 
-  createEmpty(): HeapEntries<K, V> {
+  createEmpty(): VersionedEntries<K, V> {
     return this.added.createEmpty();
   }
 

@@ -157,7 +157,7 @@ tables('counting ends for a cycle, and for a value that repeats one object many 
 
 tables('a state above the size limit falls back to slices', () => {
   const view = new View([...records(1000), ['last', 'x'.repeat(200_000)]], 100_000);
-  assert.is(view.hooks.countBytes(1), 0);
+  assert.is(view.hooks.countBytes(Infinity), 0);
   assert.throws(() => view.table(), hasCode('ERR_ENTRY_TOO_LARGE'));
 });
 
@@ -165,6 +165,12 @@ tables('a table does not retain the property names of deleted values', () => {
   const view = new View([...records(10), ['gone', { secretName: 1 }]]).restored();
   view.entries.delete('gone');
   assert.not(Buffer.from(view.table()).includes('secretName'));
+  for (let n = 0; n < 5; n++) {
+    view.restored().entries.set('new', toStored({ [`name${n}`]: n }), 2, NEVER);
+    deepStrictEqual(forReader(view.restored().entries.get('new')), { [`name${n}`]: n });
+    view.entries.delete('new');
+  }
+  assert.is(new EntryTable(view.table()).shapes.length, 2, 'the free number is reused');
 });
 
 tables('a truncated table and a later layout are rejected, and the view is unchanged', () => {

@@ -13,8 +13,8 @@ import { SortedEntries } from '../collections/sorted-entries.ts';
 import {
   BEFORE_ALL_DEADLINES,
   type Cursor,
-  type HeapEntries,
   mapCursor,
+  type VersionedEntries,
 } from '../map/versioned-entries.ts';
 import { ByteCount, TABLE_ENTRY_BYTES } from './byte-count.ts';
 import { EntryTable } from './entry-table.ts';
@@ -30,6 +30,7 @@ import { TableTooLargeError, writeTable } from './table-writer.ts';
 const LOOKUP_BYTES = 10;
 
 export class EntryTableHooks<K, V> implements TableHooks {
+  /** Public only for tests. */
   readonly host: TableHost<K, V>;
   readonly #bytesMax: number;
   readonly #newSeed: () => number;
@@ -47,10 +48,9 @@ export class EntryTableHooks<K, V> implements TableHooks {
     const { rows, added } = this.#parts();
     const { size } = this.host.entries();
     if (size > this.#entriesMax) return 0;
-    // Counting everything takes long, so it is skipped for a table that is far below the limit.
-    const mayBeTooLarge = (rows?.table.bytes.length ?? this.#bytesMax) > this.#bytesMax / 2;
-    if (!mayBeTooLarge && size * TABLE_ENTRY_BYTES >= enough) return size * TABLE_ENTRY_BYTES;
-    const count = new ByteCount(mayBeTooLarge ? Math.max(enough, this.#bytesMax + 1) : enough);
+    this.#entriesMax = Number.POSITIVE_INFINITY;
+    if (size * TABLE_ENTRY_BYTES >= enough) return size * TABLE_ENTRY_BYTES;
+    const count = new ByteCount(Math.min(enough, this.#bytesMax + 1));
     if (rows !== undefined) countRows(rows, count);
     for (const entry = added.cursor(); !count.isEnough && entry.advance(BEFORE_ALL_DEADLINES); )
       count.addEntry(entry.key, entry.value);
@@ -99,7 +99,7 @@ export class EntryTableHooks<K, V> implements TableHooks {
     const entries = this.host.entries();
     return entries instanceof Overlay
       ? entries
-      : { rows: undefined, added: entries as HeapEntries<K, V> };
+      : { rows: undefined, added: entries as VersionedEntries<K, V> };
   }
 
   *#notingOverflow(pieces: Iterable<Uint8Array>, size: number): Iterable<Uint8Array> {

@@ -36,6 +36,8 @@ const STEP_ENTRIES_MAX = 256;
 const PAGE_BYTES = 64 * 1024;
 /** An upper bound for the head, key length, version and deadline of an entry. */
 const ENTRY_FIELD_BYTES = 24;
+/** Replaces a shape that no entry uses. No object has these property names. */
+const FREE_SHAPE = ['', ''];
 const NO_BYTES = new Uint8Array(0);
 
 /**
@@ -81,6 +83,8 @@ class TableWriter {
   /** The property names of each shape, and the bytes with which an encoded object of that shape starts. */
   readonly #shapes: (readonly string[])[] = [];
   readonly #shapePrefixes: Uint8Array[] = [];
+  /** The indexes of the shapes that no entry of the old table has. */
+  readonly #freeShapes: number[] = [];
   /** 1 for each shape number that an entry has. */
   readonly #isShapeUsed = new Uint8Array(layout.SHAPES_MAX + 1);
   /** The number of entries written so far, and that number at the start of the current step. */
@@ -99,7 +103,10 @@ class TableWriter {
     this.#starts = new Uint32Array(size + 1);
     this.#slots = new Uint32Array(layout.slotCount(size));
     // Copied entries refer to the old shapes by number.
-    for (const { names } of old?.shapes ?? []) this.#addShape(names);
+    for (const [i, { names }] of (old?.shapes ?? []).entries()) {
+      this.#setShape(i, names);
+      if (names[0] === '' && names[1] === '') this.#freeShapes.push(i);
+    }
   }
 
   get isStepOver(): boolean {
@@ -175,7 +182,7 @@ class TableWriter {
       ({ buffer }) => new Uint8Array(buffer),
     );
     // Property names may be data, so they are not retained after their last value has been deleted.
-    const shapes = this.#shapes.map((names, i) => (this.#isShapeUsed[i + 1] ? names : []));
+    const shapes = this.#shapes.map((names, i) => (this.#isShapeUsed[i + 1] ? names : FREE_SHAPE));
     const rest = [padding, ...arrays, encodeValue(shapes, 'the shapes'), footer];
     this.#checkSize(rest.reduce((sum, { length }) => sum + length, entriesEnd));
     yield* this.#fullPages;
@@ -231,17 +238,21 @@ class TableWriter {
   #shapeOf(bytes: Uint8Array, start: number): number {
     const prefixes = this.#shapePrefixes;
     for (let shape = 0; shape < prefixes.length; shape++)
-      if (hasPrefix(bytes, start, prefixes[shape])) return shape + 1;
-    if (prefixes.length === layout.SHAPES_MAX) return 0;
+      if (hasPrefix(bytes, start, prefixes[shape]) && !this.#freeShapes.includes(shape))
+        return shape + 1;
+    if (prefixes.length === layout.SHAPES_MAX && this.#freeShapes.length === 0) return 0;
     const names = decodeNames(bytes, start);
     if (names.reduce((sum, { length }) => sum + length + 1, 0) > layout.SHAPE_BYTES_MAX) return 0;
     // A Proxy may have listed its integer keys in an order that no ordinary object has.
-    return hasPrefix(bytes, start, prefixOf(names)) ? this.#addShape(names) : 0;
+    if (!hasPrefix(bytes, start, prefixOf(names))) return 0;
+    const shape = this.#freeShapes.pop() ?? prefixes.length;
+    this.#setShape(shape, names);
+    return shape + 1;
   }
 
-  #addShape(names: readonly string[]): number {
-    this.#shapePrefixes.push(prefixOf(names));
-    return this.#shapes.push(names);
+  #setShape(index: number, names: readonly string[]): void {
+    this.#shapePrefixes[index] = prefixOf(names);
+    this.#shapes[index] = names;
   }
 }
 

@@ -26,6 +26,9 @@ const RECOUNT_SHARE = 1 / 4;
 /** A state remains a table down to this share of the threshold, so that it does not alternate. */
 const SHRUNK_SHARE = 1 / 2;
 
+/** From half the size limit of a table on, the whole state is counted, to find out whether it still fits. */
+const FULL_COUNT_BYTES = 2 ** 30;
+
 /** Returns undefined if the object's class has no table hooks. */
 export function tableViewOf(object: object): TableView | undefined {
   return TABLE_HOOKS in object ? new TableView(object as TableBacked) : undefined;
@@ -76,10 +79,11 @@ export class TableView {
     return this.#object[APPLY_ENCODED]?.(operation, at);
   }
 
-  /** Updates `isLarge`. The time that it takes is bounded by `bytesMin`, the threshold for tables. */
+  /** Updates `isLarge`. Below FULL_COUNT_BYTES, it counts at most `bytesMin`, the threshold for tables. */
   count(bytesMin: number): void {
     const enough = this.hasTable ? SHRUNK_SHARE * bytesMin : bytesMin;
-    const bytes = this.#hooks()?.countBytes(enough) ?? 0;
+    const mayBeTooLarge = this.tableBytes + this.playedBytes >= FULL_COUNT_BYTES;
+    const bytes = this.#hooks()?.countBytes(mayBeTooLarge ? Infinity : enough) ?? 0;
     this.isLarge = bytes >= enough;
     this.countsAt = this.isLarge
       ? Number.POSITIVE_INFINITY

@@ -19,11 +19,14 @@ import {
   tryEraseFile,
 } from '../records/log.ts';
 import type { HistoryTrimmer } from './history-trimmer.ts';
+import { replacedTo } from './replaced-range.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 
 /** How long a transaction, a backup or another process may keep the old entries in use. */
-const WAIT_MS_MAX = 5000;
-const FIRST_PAUSE_MS = 50;
+const WAIT_MS_MAX = 6000;
+const FIRST_PAUSE_MS = 5;
+/** A second checkpoint is needed if a concurrent transaction depends on the entries before the first. */
+const CHECKPOINTS_MAX = 2;
 
 /** The result of {@link Tango.vacuum}. */
 export interface VacuumResult {
@@ -35,19 +38,23 @@ export interface VacuumResult {
 }
 
 export function* vacuum(
-  { client, playback, directory }: CheckpointContext,
+  { client, playback, directory, lowestHold }: CheckpointContext,
   compaction: { checkpoint(): Procedure<Position>; readonly history: HistoryTrimmer },
 ): Procedure<VacuumResult> {
   const start = client.tail();
   yield* refuseRawEntries(client, 0, start);
   yield* splitFile(client, start);
-  let [checked, endMs] = [start, 0];
-  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs *= 4) {
-    // Each attempt needs a new checkpoint: the last one retains whatever was held when it was written.
-    const covered = yield* compaction.checkpoint();
-    yield* refuseRawEntries(client, checked, covered);
-    checked = covered;
-    yield* compaction.history.forget(covered);
+  // The new segment begins at or below this position.
+  const split = client.tail();
+  let [checked, checkpoints, endMs] = [start, 0, 0];
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs *= 2) {
+    // A checkpoint cannot replace what is held, and would only enlarge the file.
+    const isNeeded = lowestHold() >= split && (yield* replacedTo(client, playback.loader)) < split;
+    if (isNeeded && checkpoints++ < CHECKPOINTS_MAX) yield* compaction.checkpoint();
+    const replaced = yield* replacedTo(client, playback.loader);
+    yield* refuseRawEntries(client, checked, replaced);
+    checked = Math.max(checked, replaced);
+    yield* compaction.history.forget(replaced);
     if (yield* tryEraseFile(client, start)) break;
     endMs ||= client.context.now() + WAIT_MS_MAX;
     if (client.context.now() + pauseMs > endMs) throw inUseError();
