@@ -91,6 +91,7 @@ export {
 } from './tango-objects/lock/tango-lock.ts';
 export type {
   IndexRangeOptions,
+  IndexValueOptions,
   KeyIterator,
   RangeIterator,
   RangeOptions,

@@ -240,7 +240,7 @@ for (const [args, message] of [
   [
     ['zzzzzz'],
     'tangolog has no command "zzzzzz": choose from ' +
-      'run, bench, compare, top, simulate, inspect, verify, backup, recover, export, import, shell',
+      'run, bench, compare, top, simulate, inspect, verify, backup, recover, export, import, vacuum, shell',
   ],
   [['simulat'], 'tangolog has no command "simulat": did you mean simulate?'],
   [['simulate', '--sed=4'], 'simulate has no option --sed: did you mean --seed?'],

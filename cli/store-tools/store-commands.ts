@@ -268,7 +268,7 @@ function vacuumCommand(onExit: (code: number) => void): Command {
           `vacuumed ${directory} from ${humanise(bytesBefore, 'bytes')} to ${humanise(bytes, 'bytes')}`,
         );
         if (skipped.length === 0) return;
-        const text = 'objects of custom classes still contain their old values';
+        const text = 'objects of custom classes may still contain their old values';
         const remedy = 'open them in the application, and call tango.vacuum() there';
         console.error(
           `ERR_UNSUPPORTED: ${text}: ${skipped.map((name) => show(name)).join(', ')}; ${remedy}`,

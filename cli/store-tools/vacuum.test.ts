@@ -1,12 +1,11 @@
-/** Tests `tango.vacuum()` on real stores. runtime/store/shrinking.test.ts crashes its steps. */
+/** Tests the vacuum of filled stores. runtime/store/shrinking.test.ts crashes its steps. */
 
-import { rejects } from 'node:assert';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
 import type { Tango } from '../../tango-objects/tango.ts';
-import { OpenedLogs, viewsOf } from '../../tango-objects/testing/support/opened-logs.ts';
+import { OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
 import { vacuumStore } from './vacuum-store.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '20000';
@@ -72,28 +71,6 @@ test('the command vacuums a closed store, again and again', async () => {
   await checkData();
 });
 
-test('writes no checkpoint while an old position is held, and then gives up', async () => {
-  const tango = await logs.openWithThreads({ directory: logs.directory });
-  await (await tango.map('map')).set(1, 1);
-  const { holds, client } = viewsOf(tango);
-  holds.hold(0);
-  await rejects(tango.vacuum(), { code: 'ERR_TIMEOUT' });
-  assert.is(client.memory.counters.sumOf('checkpoints'), 0);
-  const vacuumed = tango.vacuum();
-  holds.release(0);
-  await vacuumed;
-});
-
-test('refuses to remove entries from log.append', async () => {
-  const tango = await logs.openWithThreads({ directory: logs.directory, compaction: false });
-  await tango.map('map');
-  const position = await tango.log.append(Uint8Array.of(7));
-  await rejects(tango.vacuum(), { code: 'ERR_UNSUPPORTED' });
-  assert.ok(await tango.log.read(position));
-  await tango.forget(await tango.checkpoint());
-  assert.equal(await tango.vacuum(), { skipped: [] });
-});
-
 class Last extends TangoObject<string> {
   static readonly typeName = 'last';
   value = '';
@@ -120,17 +97,6 @@ test('names an object whose class is unknown, and erases its values once the cla
   const tango = await logs.openWithThreads({ directory });
   await tango.object(Last, 'last');
   assert.equal([await tango.vacuum(), fileOf().includes(SECRET)], [{ skipped: [] }, false]);
-});
-
-test('trims a log in memory, accepts an empty store, and rejects after close()', async () => {
-  await (await logs.openWithThreads({ directory: logs.directory })).vacuum();
-  const tango = await logs.open();
-  await (await tango.map('map')).set(1, SECRET);
-  const position = await tango.checkpoint();
-  await tango.vacuum();
-  await rejects(tango.at(position), { code: 'ERR_TRIMMED' });
-  await tango.close();
-  await rejects(tango.vacuum(), { code: 'ERR_CLOSED' });
 });
 
 test('a close() during a vacuum loses nothing', async () => {

@@ -85,7 +85,7 @@ export function prepareNextOpen({ client, compaction, hosted, largeViews, link }
   if (sequencer.rejectReason() !== 0 || client.memory.counters.sumOf('appends') === 0) return;
   function* prepare(): Procedure<void> {
     // The owner of a pool may have opened none of the objects that its threads have written.
-    if (hosted.byId.size > 0 || largeViews.usesTables || largeViews.areStatesLarge)
+    if (hosted.byId.size > 0 || largeViews.mayNeedTables || largeViews.areStatesLarge)
       yield* compaction.runAtClose(GARBAGE_PER_COST, GARBAGE_BYTES_MIN);
     yield* checkpointStreams(client, STREAM_POSITIONS_MIN);
   }

@@ -87,7 +87,8 @@ export class Erasure {
   step(writer: SegmentWriter, calls: ShrinkCalls): number | undefined {
     const { segments } = writer;
     if (this.#erasedFrom === undefined) {
-      if (shrinkStep(writer, calls)) this.#erasedFrom = segments.count;
+      // Retain only the spare, so that a small file does not end up larger than it was.
+      if (shrinkStep(writer, calls, 1)) this.#erasedFrom = segments.count;
       return undefined;
     }
     // Go downwards, the direction in which segments move, so that a move does not evade the erasure.

@@ -41,10 +41,17 @@ export function isWorthShrinking({ count, usedCount }: SegmentCounts): boolean {
   return count - usedCount > Math.max(usedCount, FREE_TOLERATED) && count <= MOVABLE_MAX;
 }
 
-/** Runs the next step and returns true if it was the last. If it throws, the file must be read again. */
-export function shrinkStep(writer: SegmentWriter, { writeEmpty, blocking }: ShrinkCalls): boolean {
+/**
+ * Runs the next step and returns true if it was the last. If it throws, the file must be read again.
+ * @param free How many free segments to retain, at least 1.
+ */
+export function shrinkStep(
+  writer: SegmentWriter,
+  { writeEmpty, blocking }: ShrinkCalls,
+  free = FREE_RETAINED,
+): boolean {
   const { segments } = writer;
-  const count = segments.usedCount + FREE_RETAINED;
+  const count = segments.usedCount + free;
   if (count >= segments.count || segments.count > MOVABLE_MAX) return true;
   if (!writer.hasBegunSegment || (segments.index ?? 0) >= count) writeEmpty(true);
   else if (segments.highest >= count) blocking(() => writer.moveHighest());

@@ -68,6 +68,14 @@ export interface IndexRangeOptions<I extends string = string> extends RangeOptio
   readonly index: I;
 }
 
+/** Selects the entries that have one value in a secondary index, for `keys`. */
+export interface IndexValueOptions<I extends string = string> {
+  /** The name of an index in {@link MapOptions.indexes}. */
+  readonly index: I;
+  /** The index value, which is compared as in `find`. It cannot be combined with the options of a range. */
+  readonly equals: unknown;
+}
+
 /** The iterator over `[key, value]` pairs that `range()` returns. It can also jump to a key. */
 export interface RangeIterator<K, V> extends IterableIterator<[K, V]> {
   /**
@@ -89,7 +97,7 @@ export interface RangeIterator<K, V> extends IterableIterator<[K, V]> {
   seek(key: unknown): void;
 }
 
-/** The iterator over keys that `rangeKeys()` returns. */
+/** The iterator over keys that `keys()` returns for a range. */
 export interface KeyIterator<K> extends IterableIterator<K> {
   /** Moves the iterator like {@link RangeIterator.seek}. */
   seek(key: unknown): void;
@@ -126,6 +134,13 @@ export function checkRange(what: string, options: KeyRange = FULL_RANGE): KeyRan
   if (limit !== undefined) range.limit = checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER);
   if (index !== undefined) range.index = index;
   return range;
+}
+
+/** Whether the options have `equals`. If so, throws ERR_INVALID_ARGUMENT for any option of a range. */
+export function selectsValue(options: unknown): options is IndexValueOptions {
+  if (typeof options !== 'object' || options === null || !('equals' in options)) return false;
+  checkKeys('keys with equals', options, ['index', 'equals']);
+  return true;
 }
 
 /** Whether the key comes before all keys of the range. */

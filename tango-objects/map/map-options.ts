@@ -90,7 +90,7 @@ export interface MapOptions<K = unknown, V = unknown, I extends string = string>
    */
   readonly codec?: ValueCodec<V> | undefined;
   /**
-   * Where the values are stored: in the memory of each thread that opens the map (`'memory'`), or only in
+   * Where the values are stored: in memory (`'memory'`), or only in
    * the log, from which they are read on demand (`'log'`, see {@link TangoLogMap}). The choice is part of the
    * map's type: opening an existing map with the other value fails with `ERR_TYPE_MISMATCH`. A sorted map
    * supports only `'memory'`.

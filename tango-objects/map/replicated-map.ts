@@ -27,9 +27,11 @@ import { isEach } from './index-values.ts';
 import {
   checkRange,
   type IndexRangeOptions,
+  type IndexValueOptions,
   type KeyIterator,
   type KeyRange,
   type RangeIterator,
+  selectsValue,
 } from './key-range.ts';
 import { ExpiryScan } from './map-expiry.ts';
 import {
@@ -179,16 +181,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /**
-   * Like {@link find}, but returns only the keys, so that no value is decoded.
-   *
-   * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link find}.
-   */
-  findKeys<N extends string>(index: IndexName<I, N>, value: unknown): K[] {
-    if (hasSurplus(arguments, 2)) throw surplusError('findKeys', arguments, 2);
-    return this.#find(index, value, freezeOrCopy);
-  }
-
-  /**
    * Iterates over the entries whose index values are within a range, ordered by index value. An entry
    * appears once for each distinct index value that it has in the range, and its rows may share one value.
    * Later changes do not affect the iterator. In a transaction, it conflicts with every change of the map.
@@ -213,22 +205,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     const range = checkRange('range', options);
     const copies = this.#eachIndexes.includes(range.index) ? new WeakMap<object, V>() : undefined;
     return this.#range(range, (entry) => this.#pairOf(entry, copies));
-  }
-
-  /**
-   * Like {@link range}, but iterates only over the keys, so that no value is decoded.
-   *
-   * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link range}.
-   * @example
-   * ```js
-   * const packages = await tango.map('packages', { indexes: { file: { each: (p) => p.files } } });
-   * await packages.set('bash', { files: ['/bin/bash', '/etc/bash.bashrc'] });
-   * console.log([...packages.rangeKeys({ index: 'file', prefix: '/bin/' })]); // [ 'bash' ]
-   * ```
-   */
-  rangeKeys<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): KeyIterator<K> {
-    if (hasSurplus(arguments, 1)) throw surplusError('rangeKeys', arguments, 1);
-    return this.#range(checkRange('rangeKeys', options), ({ key }) => freezeOrCopy(key));
   }
 
   /**
@@ -259,11 +235,35 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   }
 
   /** Iterates over the keys as they are at this call. See {@link entries}. */
-  keys(): IterableIterator<K> {
-    if (hasSurplus(arguments, 0))
-      throw surplusError('keys', arguments, 0, 'use range() to select entries');
+  keys(): IterableIterator<K>;
+  /**
+   * Iterates over the keys of the entries that {@link range} selects. No value is decoded.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link range}.
+   * @example
+   * ```js
+   * const packages = await tango.map('packages', { indexes: { file: { each: (p) => p.files } } });
+   * await packages.set('bash', { files: ['/bin/bash', '/etc/bash.bashrc'] });
+   * console.log([...packages.keys({ index: 'file', prefix: '/bin/' })]); // [ 'bash' ]
+   * ```
+   */
+  keys<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): KeyIterator<K>;
+  /**
+   * Iterates over the keys of the entries that {@link find} returns. No value is decoded.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link find}.
+   */
+  keys<N extends string>(options: IndexValueOptions<IndexName<I, N>>): IterableIterator<K>;
+  keys(options?: KeyRange | IndexValueOptions): IterableIterator<K> {
+    if (hasSurplus(arguments, 1)) throw surplusError('keys', arguments, 1);
+    if (selectsValue(options))
+      return this.#find(options.index, options.equals, freezeOrCopy).values();
+    const keyOf = ({ key }: Cursor<K, StoredValue>): K => freezeOrCopy(key);
+    // Empty options select all keys. A sorted map still returns an iterator that can seek.
+    if (hasSurplus(arguments, 0) || (isRanked(this.stored) && options?.constructor === Object))
+      return this.#range(checkRange('keys', options), keyOf);
     this.ready();
-    return closable(this.#iterate(({ key }) => freezeOrCopy(key)));
+    return closable(this.#iterate(keyOf));
   }
 
   /** Iterates over the values as they are at this call. See {@link entries}. */

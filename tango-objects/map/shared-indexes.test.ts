@@ -1,6 +1,6 @@
 /** Tests that the threads of a process build a versioned index once, and the queries that decode little. */
 
-import { rejects } from 'node:assert';
+import { rejects, throws } from 'node:assert';
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
@@ -10,6 +10,7 @@ import type { Tango } from '../tango.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import { entriesOf } from '../testing/support/view-entries.ts';
 import type { IndexDefinition } from './map-options.ts';
+import type { TangoMap } from './tango-map.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 
@@ -20,6 +21,10 @@ const KEYS = 400;
 interface Item {
   readonly n: number;
   readonly tags?: readonly string[];
+}
+
+function keysOf(map: TangoMap<number, Item>, index: string, equals: unknown): number[] {
+  return [...map.keys({ index, equals })];
 }
 
 async function filled(): Promise<Tango> {
@@ -46,7 +51,7 @@ test('clients that open a map at once or later build a versioned index once', as
   const tango = await filled();
   const clients = await Promise.all([1, 1].map((version) => indexed(tango, version)));
   clients.push(await indexed(tango, 1));
-  for (const { map } of clients) assert.equal(map.findKeys('rest', 7), [7, 107, 207, 307]);
+  for (const { map } of clients) assert.equal(keysOf(map, 'rest', 7), [7, 107, 207, 307]);
   assert.is(clients[0].counts.calls + clients[1].counts.calls, KEYS);
   assert.is(clients[2].counts.calls, 0);
 });
@@ -60,7 +65,7 @@ test('an index with another version, or without one, is not shared', async () =>
     [undefined, 400],
   ]) {
     const { map } = await indexed(tango, version, divisor);
-    assert.is(map.findKeys('rest', 7).length, Math.ceil((KEYS - 7) / divisor!));
+    assert.is(keysOf(map, 'rest', 7).length, Math.ceil((KEYS - 7) / divisor!));
   }
 });
 
@@ -72,7 +77,7 @@ test('after a checkpoint, only the changed entries are indexed again', async () 
   await first.tango.checkpoint();
   await until('the rebase', () => entriesOf(first.map).rows?.row(7) === undefined);
   const second = await indexed(tango, 1);
-  for (const { map } of [first, second]) assert.equal(map.findKeys('rest', 7), [107, 207, 307]);
+  for (const { map } of [first, second]) assert.equal(keysOf(map, 'rest', 7), [107, 207, 307]);
   assert.equal([first.counts.calls, second.counts.calls], [1, 0]);
 });
 
@@ -92,7 +97,7 @@ for (const [fate, code] of [
     const worker = new Worker(source, { eval: true, workerData });
     try {
       await once(worker, 'message');
-      assert.equal((await indexed(tango, 1)).map.findKeys('rest', 7), [7, 107, 207, 307]);
+      assert.equal(keysOf((await indexed(tango, 1)).map, 'rest', 7), [7, 107, 207, 307]);
       assert.is((await indexed(tango, 1)).counts.calls, 0);
     } finally {
       await worker.terminate();
@@ -115,14 +120,36 @@ test('a range over an each index decodes an entry once, and queries for keys dec
     return value.apply(this, args);
   };
   try {
-    assert.equal([...map.rangeKeys({ index: 'tag', gte: 'tag1498' })], [1, 2, 1, 2]);
-    assert.equal([map.findKeys('tag', 'tag1007'), decoded], [[1, 2], 0]);
+    assert.equal([...map.keys({ index: 'tag', gte: 'tag1498' })], [1, 2, 1, 2]);
+    assert.equal([keysOf(map, 'tag', 'tag1007'), decoded], [[1, 2], 0]);
     for (const reverse of [false, true])
       assert.is([...map.range({ index: 'tag', reverse })].length, 2 * tags.length);
     assert.is(decoded, 4);
   } finally {
     EntryTable.prototype.value = value;
   }
+});
+
+test('keys() selects the same entries as range() and find(), and rejects a mix of both', async () => {
+  const tango = await logs.open();
+  const indexes = { n: ({ n }: Item) => n };
+  const map = await tango.map<number, Item>('map', { indexes });
+  const inLog = await tango.map<number, Item>('inLog', { indexes, values: 'log' });
+  const sorted = await tango.sortedMap<number, Item>('sorted', { indexes });
+  const maps: Pick<TangoMap<number, Item>, 'set' | 'keys'>[] = [map, inLog, sorted];
+  for (const each of maps) {
+    await Promise.all([1, 2, 3].map((key) => each.set(key, { n: key % 2 })));
+    assert.equal([...each.keys({ index: 'n' })], [2, 1, 3]);
+    assert.equal([...each.keys({ index: 'n', equals: 1 })], [1, 3]);
+    assert.equal([...each.keys({ index: 'n', equals: undefined })], []);
+    for (const options of [{ index: 'n', equals: 1, limit: 1 }, { equals: 1 }, { index: 'm' }])
+      throws(() => each.keys(options as never), { code: 'ERR_INVALID_ARGUMENT' });
+  }
+  throws(() => map.keys({ gte: 2 } as never), { code: 'ERR_INVALID_ARGUMENT' });
+  assert.equal([...sorted.keys({ gte: 2 })], [2, 3]);
+  const all = sorted.keys({});
+  all.seek(3);
+  assert.equal([...all], [3]);
 });
 
 test('rejects an index with two functions, or with an invalid version', async () => {

@@ -18,6 +18,7 @@ import {
   checkRange,
   FULL_RANGE,
   type IndexRangeOptions,
+  type IndexValueOptions,
   type KeyIterator,
   type KeyRange,
   type RangeIterator,
@@ -101,16 +102,20 @@ export class TangoSortedMap<
     return super.range(options as IndexRangeOptions);
   }
 
+  /** Iterates over the keys as they are at this call, in ascending order. */
+  override keys(): IterableIterator<K>;
   /**
-   * Like {@link range}, but iterates only over the keys, so that no value is decoded.
+   * Iterates over the keys of the entries that {@link range} selects. No value is decoded.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    */
-  override rangeKeys<N extends string>(
-    options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
-  ): KeyIterator<K> {
-    if (hasSurplus(arguments, 1)) throw surplusError('rangeKeys', arguments, 1);
-    return super.rangeKeys(options as IndexRangeOptions);
+  override keys<N extends string>(
+    options: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
+  ): KeyIterator<K>;
+  /** Iterates over the keys of the entries that {@link find} returns. No value is decoded. */
+  override keys<N extends string>(options: IndexValueOptions<IndexName<I, N>>): IterableIterator<K>;
+  override keys(...options: unknown[]): IterableIterator<K> {
+    return super.keys(...(options as []));
   }
 
   /**

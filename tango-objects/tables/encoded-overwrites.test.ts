@@ -87,10 +87,13 @@ overwrites('a Proxy that lists an integer key last keeps its properties in a tab
   const map = await tango.map<string, unknown>('map');
   const other = await clientOnTable(tango, map);
   const value = { b: 'B', 1: 'one' };
-  await (await other.map('map')).set('k1', new Proxy(value, { ownKeys: () => ['b', '1'] }));
+  const writer = await other.map('map');
+  await writer.set('k1', new Proxy(value, { ownKeys: () => ['b', '1'] }));
+  await writer.set('k2', value);
   await other.checkpoint();
   await other.forget(await other.sync());
-  assert.equal((await (await logs.attach(tango)).map('map')).get('k1'), value);
+  const reader = await (await logs.attach(tango)).map('map');
+  assert.equal(reader.getMany(['k1', 'k2']), [value, value]);
 });
 
 overwrites('a subclass that overrides apply() sees every overwrite', async () => {

@@ -51,12 +51,12 @@ export function packageOf(n: number, mtime = 1.7e12 + n) {
 export async function openPackages(options: PackageOptions): Promise<PackageStore> {
   const { build, isSorted, handle, ...openOptions } = options;
   if (build === undefined) return openSqlite(options.directory);
-  const { attach, open, TangoMap } = (await import(build)) as typeof import('../../../index.ts');
+  const { attach, open } = (await import(build)) as typeof import('../../../index.ts');
   const tango = await (handle ? attach(handle) : open(openOptions));
   const [by, each] = [({ section }: Package) => section, ({ files }: Package) => files];
   // Earlier builds have no index versions.
   const indexes =
-    'findKeys' in TangoMap.prototype
+    'vacuum' in (tango as object)
       ? { section: { by, version: 1 }, file: { each, version: 1 } }
       : { section: by, file: { each } };
   const map = await (isSorted

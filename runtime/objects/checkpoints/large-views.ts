@@ -57,7 +57,12 @@ export class LargeViews {
 
   /** Whether any object is known to be large, including the objects that this thread has not opened. */
   get usesTables(): boolean {
-    return this.#tabled.size > 0 || this.#context.client.memory.views.hasLargeView();
+    return this.#tabled.size > 0 || !this.isEmpty;
+  }
+
+  /** Like `usesTables`, but also true if a view in any thread has ever been large. */
+  get mayNeedTables(): boolean {
+    return this.usesTables || this.#context.client.memory.views.hasLargeView();
   }
 
   /** Whether the last checkpoint has no table for one of the large views. */

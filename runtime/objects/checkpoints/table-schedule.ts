@@ -68,7 +68,7 @@ export class TableSchedule {
     const { counters, usage } = this.#client.memory;
     // A thread that has not played the newest checkpoint yet cannot know whether it has tables.
     const mayUseTables = position < usage.stateStart() && this.#views.areStatesLarge;
-    if (!this.#views.usesTables && !mayUseTables) return false;
+    if (!this.#views.mayNeedTables && !mayUseTables) return false;
     const share = counters.sumOf('checkpoints') > 0 ? 0 : EARLY_SHARE;
     return this.#views.lacksTable || this.#garbage.bytes() >= this.#bytesFor(share);
   }

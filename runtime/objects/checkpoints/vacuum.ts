@@ -31,8 +31,8 @@ const CHECKPOINTS_MAX = 2;
 /** The result of {@link Tango.vacuum}. */
 export interface VacuumResult {
   /**
-   * The names of the objects that still contain their old values. Their class is open in no thread of this
-   * process, so the checkpoint stores all their changes instead of their state.
+   * The names of the objects that may still contain their old values. Their class is open in no thread of
+   * this process, so the checkpoint stores all their changes instead of their state.
    */
   readonly skipped: readonly string[];
 }

@@ -25,9 +25,9 @@ const each = (names: string, ...args: unknown[]): Methods =>
   Object.fromEntries(names.split(' ').map((name) => [name, args]));
 
 const MAP: Methods = {
-  ...each('entries keys values clear'),
+  ...each('entries values clear'),
   ...each('get has versionOf expiresAt delete', 'a'),
-  ...each('range count', { index: 'all' }),
+  ...each('range count keys', { index: 'all' }),
   ...each('set setIfAbsent touch', 'a', 1),
   ...{ getMany: [['a']], find: ['all', 1], setIfVersion: ['a', 1, 0], update: ['a', nothing] },
 };

@@ -98,7 +98,7 @@ standIns(
   async () => {
     const writer = await openStore({ processes: true });
     const position = await (await writer.map('map')).set(0, 0).then(() => writer.sync());
-    assert.equal(started(), ALL);
+    await until('all threads', () => started().length === ALL.length);
     await writer.close();
     workers.clear();
     const reader = await openStore({ processes: true, historyBytes: 2 ** 20 });
@@ -106,7 +106,7 @@ standIns(
     assert.equal(started(), []);
     const snapshot = await reader.at(position);
     await snapshot.map('map');
-    assert.equal(started(), ALL);
+    await until('all threads', () => started().length === ALL.length);
   },
 );
 

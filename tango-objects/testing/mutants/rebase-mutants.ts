@@ -54,7 +54,7 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
       ['used[used.length - 1].first >= position', 'true'],
       ['used[0].first < position', 'false'],
     ],
-    seenBy: ['cli/store-tools/vacuum', 'once the class is known'],
+    seenBy: ['tango-objects/testing/disk/vacuum-rules', 'the segment that is being written'],
   },
   {
     what: 'a value gets a shape whose property names are in another order',
