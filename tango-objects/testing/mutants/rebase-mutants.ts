@@ -49,11 +49,8 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a vacuum leaves the old entries in the segment of its checkpoint',
-    file: 'runtime/store/file-vacuum',
-    edits: [
-      ['used[used.length - 1].first >= position', 'true'],
-      ['used[0].first < position', 'false'],
-    ],
+    file: 'runtime/objects/checkpoints/vacuum',
+    edits: [['yield* splitFile(client, start);', '']],
     seenBy: ['tango-objects/testing/disk/vacuum-rules', 'the segment that is being written'],
   },
   {
