@@ -203,11 +203,14 @@ export class KeyIndexes<K, V> {
     const { rows, added = this.#entries } = this.#entries;
     const loaded = rows && this.#loaded;
     this.isTracking = true;
+    const masked = new Uint8Array(loaded?.entries.size ?? 0);
     this.#reset(
       loaded && {
         ...loaded,
-        indexes: this.#definitions.map((index, i) => new TableIndex(loaded, index, loaded.rows[i])),
-        masked: new Uint8Array(loaded.entries.size),
+        indexes: this.#definitions.map(
+          (index, i) => new TableIndex(loaded, index, loaded.rows[i], masked),
+        ),
+        masked,
       },
     );
     const size = (this.#nextOrder = rows?.table.size ?? 0);
@@ -251,7 +254,7 @@ export class KeyIndexes<K, V> {
   /** Replaces a key's record in all indexes, or removes the key if `record` is undefined. */
   #put(id: KeyId, record: IndexedKey<K> | undefined): void {
     const before = this.#records.get(id);
-    for (let i = 0; i < this.#indexes.length; i++) this.#indexes[i].replace(id, before, record);
+    for (let i = 0; i < this.#indexes.length; i++) this.#indexes[i].replace(before, record);
     if (record === undefined) this.#records.delete(id);
     else this.#records.set(id, record);
     this.#undo?.push(() => this.#put(id, before));
@@ -260,5 +263,5 @@ export class KeyIndexes<K, V> {
 
 function setMasked<K, V>(table: TablePart<K, V>, entry: number, isMasked: boolean): void {
   table.masked[entry] = Number(isMasked);
-  for (const index of table.indexes) index.setMasked(entry, isMasked);
+  for (const index of table.indexes) index.updateMask(entry);
 }

@@ -9,7 +9,6 @@ import { TangoError } from '../../common/tango-error.ts';
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import { compareKeys } from '../collections/key-order.ts';
-import type { KeyId } from '../collections/keyed-map.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import {
   FAILED,
@@ -32,6 +31,9 @@ export interface IndexedKey<K> extends OrderedKey<K> {
   readonly indexValues: readonly IndexValues[];
 }
 
+/** The keys with one index value, by their `order`. Often there is only one key, which needs no map. */
+type Bucket<K> = IndexedKey<K> | GrowingMap<number, IndexedKey<K>>;
+
 export type KeyOrder<K> = (one: OrderedKey<K>, other: OrderedKey<K>) => number;
 
 /** Lets a RangeCursor read the sorted tree of an index, with the map's keys as its keys. */
@@ -49,7 +51,7 @@ export class MapIndex<K, V> {
   readonly #table: TableIndex<K, V> | undefined;
   readonly #compareRows = (one: IndexRow<K>, other: IndexRow<K>): number =>
     compareKeys(one.value, other.value) || this.#order(one, other);
-  readonly #keysByValue = new GrowingMap<ObjectKey, GrowingMap<KeyId, IndexedKey<K>>>();
+  readonly #keysByValue = new GrowingMap<ObjectKey, Bucket<K>>();
   /**
    * The sorted tree, or undefined until a range needs it. It also holds the entries' values and deadlines,
    * so that a range reads nothing else.
@@ -74,19 +76,25 @@ export class MapIndex<K, V> {
    * Updates the index AFTER an entry has changed in the map. `before` is undefined for a new key, and
    * `record` is undefined for a deleted key.
    */
-  replace(id: KeyId, before: IndexedKey<K> | undefined, record: IndexedKey<K> | undefined): void {
+  replace(before: IndexedKey<K> | undefined, record: IndexedKey<K> | undefined): void {
     const old = this.#indexValuesOf(before);
     const indexValues = this.#indexValuesOf(record);
     // Remove only the index values that changed. Most changes leave most of them alone.
     for (let i = 0; i < old.length; i++)
-      if (old[i] !== indexValues[i]) this.#remove(id, before!, old[i]);
-    for (let i = 0; i < indexValues.length; i++) this.#add(id, record!, indexValues[i]);
+      if (old[i] !== indexValues[i]) this.#remove(before!, old[i]);
+    for (let i = 0; i < indexValues.length; i++) this.#add(record!, indexValues[i]);
   }
 
-  #add(id: KeyId, record: IndexedKey<K>, indexValue: ObjectKey): void {
-    const bucket = this.#keysByValue.get(indexValue) ?? new GrowingMap();
-    if (bucket.size === 0) this.#keysByValue.set(indexValue, bucket);
-    bucket.set(id, record);
+  #add(record: IndexedKey<K>, indexValue: ObjectKey): void {
+    const bucket = this.#keysByValue.get(indexValue);
+    if (bucket instanceof GrowingMap) bucket.set(record.order, record);
+    else if (bucket === undefined || bucket.order === record.order)
+      this.#keysByValue.set(indexValue, record);
+    else {
+      const both = new GrowingMap<number, IndexedKey<K>>();
+      for (const each of [bucket, record]) both.set(each.order, each);
+      this.#keysByValue.set(indexValue, both);
+    }
     if (this.#ordered === undefined) return;
     const value = orderedValue(indexValue);
     // If the value cannot be ordered, drop the tree. The next range rebuilds it and reports the error.
@@ -94,10 +102,13 @@ export class MapIndex<K, V> {
     else this.#setRow(this.#ordered, rowOf(value, record));
   }
 
-  #remove(id: KeyId, record: IndexedKey<K>, indexValue: ObjectKey): void {
+  #remove(record: IndexedKey<K>, indexValue: ObjectKey): void {
     const bucket = this.#keysByValue.get(indexValue);
-    bucket?.delete(id);
-    if (bucket?.size === 0) this.#keysByValue.delete(indexValue);
+    if (bucket instanceof GrowingMap) bucket.delete(record.order);
+    // An `each` index may list a value twice, so the record may be gone already.
+    const isEmpty =
+      bucket instanceof GrowingMap ? bucket.size === 0 : bucket?.order === record.order;
+    if (isEmpty) this.#keysByValue.delete(indexValue);
     this.#ordered?.delete(rowOf(orderedValue(indexValue), record));
   }
 
@@ -110,7 +121,7 @@ export class MapIndex<K, V> {
     if (value === undefined) return [];
     const indexValue = encodeKey(value);
     const found: OrderedKey<K>[] = this.#table?.find(indexValue) ?? [];
-    for (const [, record] of this.#keysByValue.get(indexValue) ?? []) found.push(record);
+    for (const record of recordsIn(this.#keysByValue.get(indexValue))) found.push(record);
     return found.sort(this.#order).map(({ key }) => key);
   }
 
@@ -142,7 +153,7 @@ export class MapIndex<K, V> {
     const rows: IndexRow<K>[] = [];
     for (const [indexValue, bucket] of this.#keysByValue) {
       const value = orderedValue(indexValue);
-      for (const [, record] of bucket) {
+      for (const record of recordsIn(bucket)) {
         if (value === undefined) throw this.#error(UNSORTABLE, record);
         rows.push(rowOf(value, record));
       }
@@ -165,9 +176,8 @@ export class MapIndex<K, V> {
   #checkFailures(): void {
     const row = this.#table?.firstFailed();
     if (row !== undefined) throw this.#error(THREW, row, row.indexValues());
-    const failed = this.#keysByValue.get(FAILED);
-    if (failed === undefined) return;
-    const [[, record]] = failed;
+    const [record] = recordsIn(this.#keysByValue.get(FAILED));
+    if (record === undefined) return;
     throw this.#error(THREW, record, record.indexValues[this.#number]);
   }
 
@@ -176,6 +186,11 @@ export class MapIndex<K, V> {
     const text = `${what}: index=${this.#name}, key=${show(key)}; change the entry or the index function`;
     return new TangoError('ERR_INVALID_ARGUMENT', text, details);
   }
+}
+
+function recordsIn<K>(bucket: Bucket<K> | undefined): readonly IndexedKey<K>[] {
+  if (bucket instanceof GrowingMap) return Array.from(bucket, ([, record]) => record);
+  return bucket === undefined ? [] : [bucket];
 }
 
 function rowOf<K>(value: unknown, { key, order }: IndexedKey<K>): IndexRow<K> {

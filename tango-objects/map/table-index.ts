@@ -20,21 +20,34 @@ export class TableIndex<K, V = unknown> {
   readonly table: IndexedTable<V>;
   readonly definition: IndexDefinition<K, V>;
   readonly rows: TableIndexRows;
-  /** The masked ranks. The tree counts them in O(log n), and gives iterators a snapshot. */
-  readonly #masked = new SortedEntries<number, undefined>((one, other) => one - other);
+  /** 1 for each masked entry. All indexes of the table have the same array. */
+  readonly #maskedEntries: Uint8Array;
+  /**
+   * The masked ranks, or undefined until a range needs them. The tree counts them in O(log n), and gives
+   * iterators a snapshot.
+   */
+  #maskedRanks: SortedEntries<number, undefined> | undefined;
 
-  constructor(table: IndexedTable<V>, definition: IndexDefinition<K, V>, rows: TableIndexRows) {
+  constructor(
+    table: IndexedTable<V>,
+    definition: IndexDefinition<K, V>,
+    rows: TableIndexRows,
+    maskedEntries: Uint8Array,
+  ) {
     this.table = table;
     this.definition = definition;
     this.rows = rows;
+    this.#maskedEntries = maskedEntries;
   }
 
-  /** Masks or unmasks all rows of an entry. */
-  setMasked(entry: number, isMasked: boolean): void {
+  /** Masks or unmasks all rows of an entry, AFTER its element of `maskedEntries` has changed. */
+  updateMask(entry: number): void {
+    const masked = this.#maskedRanks;
+    if (masked === undefined) return;
     const { ranks, firstRanks } = this.rows;
     for (let i = firstRanks[entry]; i < firstRanks[entry + 1]; i++) {
-      if (isMasked) this.#masked.set(ranks[i], undefined, 0);
-      else this.#masked.delete(ranks[i]);
+      if (this.#maskedEntries[entry] === 1) masked.set(ranks[i], undefined, 0);
+      else masked.delete(ranks[i]);
     }
   }
 
@@ -53,7 +66,7 @@ export class TableIndex<K, V = unknown> {
       rank < to && rows.valueNumbers[rank] === rows.valueNumbers[first];
       rank++
     )
-      if (!this.#masked.has(rank)) found.push(this.rowAt(rank));
+      if (this.#maskedEntries[rows.entries[rank]] === 0) found.push(this.rowAt(rank));
     if (!containsBytes(wanted)) return found;
     // A Buffer and a Uint8Array with the same bytes are equal in a range, but not for find().
     return found.filter((row) => [row.indexValues()].flat().includes(indexValue));
@@ -61,7 +74,13 @@ export class TableIndex<K, V = unknown> {
 
   /** @param outlivesChanges Whether the result may be used after the map has changed. */
   liveRanks(outlivesChanges: boolean): LiveRanks {
-    return new LiveRanks(outlivesChanges ? this.#masked.snapshot() : this.#masked.root);
+    if (this.#maskedRanks === undefined) {
+      this.#maskedRanks = new SortedEntries((one, other) => one - other);
+      const entries = this.#maskedEntries;
+      for (let entry = entries.indexOf(1); entry >= 0; entry = entries.indexOf(1, entry + 1))
+        this.updateMask(entry);
+    }
+    return new LiveRanks(outlivesChanges ? this.#maskedRanks.snapshot() : this.#maskedRanks.root);
   }
 
   rowAt(rank: number): TableRow<K, V> {
