@@ -47,6 +47,8 @@ const TIMER_PACED = 15;
 const SHORTEST_STALL_MS = 0.05;
 /** Longer than an actor may run without yielding. */
 const SLOW_MS = 3;
+/** More than the rounding error of a skewed clock. */
+const ROUNDING_MS = 1e-9;
 
 type Step =
   | { readonly timer: number }
@@ -93,6 +95,8 @@ export class HostedActor implements Actor, ActorContext {
   }
 
   onTimer(timer: number): void {
+    // A timer must not seem to fire early: an actor would take it for one that it has replaced.
+    if (this.skewMs + this.#slowMs > 0) this.#slowMs += ROUNDING_MS;
     if (timer === TIMER_STALL_END) return this.#endStall();
     if (this.#waiting.length > 0) return void this.#waiting.push({ timer });
     if (timer >= TIMER_PACED && this.#shouldStall()) return this.#stall({ timer });

@@ -54,4 +54,14 @@ simulation(`satisfies its contract during hand-overs in ${HAND_OVER_SEEDS} seeds
   runSeeds({ ...run, count: HAND_OVER_SEEDS }).expectMarks(HAND_OVER_EVENTS);
 });
 
+simulation('keeps the timers of an actor whose clock has jumped', () => {
+  runSeeds({
+    name: 'hand-over',
+    file: import.meta.url,
+    run: simulateHandOver,
+    from: 3317,
+    count: 1,
+  });
+});
+
 simulation.run();
