@@ -98,7 +98,7 @@ standIns(
   async () => {
     const writer = await openStore({ processes: true });
     const position = await (await writer.map('map')).set(0, 0).then(() => writer.sync());
-    await until('all threads', () => started().length === ALL.length);
+    assert.equal(started(), [JOURNAL, HOUSEKEEPER]);
     await writer.close();
     workers.clear();
     const reader = await openStore({ processes: true, historyBytes: 2 ** 20 });
@@ -106,7 +106,7 @@ standIns(
     assert.equal(started(), []);
     const snapshot = await reader.at(position);
     await snapshot.map('map');
-    await until('all threads', () => started().length === ALL.length);
+    assert.equal(started(), [JOURNAL, HOUSEKEEPER]);
   },
 );
 
