@@ -43,6 +43,8 @@ const CHUNKS_LEAST = 3;
 const CHUNKS_PLENTY = 64;
 
 interface Shape extends SimulatedLogOptions {
+  readonly chains: number;
+  readonly slots: number;
   readonly clients: number;
   readonly chunks: number;
   readonly housekeeper: boolean;
@@ -230,7 +232,8 @@ class Seed {
 
   /** Trims the log, because a full log has no capacity for copying entries. */
   #freeSpace(): void {
-    if (this.#shape.chunks === CHUNKS_PLENTY) return;
+    const { chunks, chains, slots } = this.#shape;
+    if (chunks === CHUNKS_PLENTY && this.#log.tail < chains * slots) return;
     this.#world.mark('trim freed space for a copy');
     this.#trimAll();
   }

@@ -64,4 +64,8 @@ simulation('keeps the timers of an actor whose clock has jumped', () => {
   });
 });
 
+simulation('finishes a rebuild in a log whose slots are full, once it is trimmed', () => {
+  runSeeds({ name: 'log', file: import.meta.url, run: simulateLog, from: 173_370, count: 1 });
+});
+
 simulation.run();

@@ -167,8 +167,10 @@ function contentsOf(log: SimulatedLog): LogContents {
   for (let position = trimMark; position < tail; position++) {
     byPosition.set(position, log.at(position).at(-1) ?? 'lost');
   }
-  const { from, extents } = log.map().active;
+  const { epoch, active } = log.map();
+  // A rebuild fills the padding with junk, and may then merge the range that ended with it.
+  const isPadded = tail === active.from || (epoch > 1 && byPosition.get(tail - 1) === 'junk');
   const aboveLimit = Math.max(0, tail - log.memory.sequencer.grantLimit());
-  const padding = tail === from ? Math.min(aboveLimit, extents.length - 1) : 0;
+  const padding = isPadded ? Math.min(aboveLimit, active.extents.length - 1) : 0;
   return { trimMark, tail, padding, byPosition };
 }
