@@ -401,6 +401,8 @@ export const objects = pointsExperiment({
 const RESULTS = [
   { name: 'warm', unit: 'calls/s', remark: fairnessOf('') },
   { name: 'cold', unit: 'calls/s', figure: 'cold_rate_per_s', remark: fairnessOf('cold_') },
+  { name: 'longest call, warm', unit: 'ns', figure: 'latency_max_us', factor: 1000 },
+  { name: 'longest call, cold', unit: 'ns', figure: 'cold_latency_max_us', factor: 1000 },
   { name: 'RSS', unit: 'MiB', figure: 'rss_bytes', factor: 1 / MIB },
 ] as const;
 

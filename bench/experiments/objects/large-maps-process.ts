@@ -27,6 +27,9 @@ export type Task = Readonly<Record<'records' | 'threadCount' | 'loopMs' | 'overw
 
 export type Results = Record<string, ReturnType<typeof result>>;
 
+/** The time from a thread's start to the end of its first `get`, and of its first index query. */
+type FirstNs = Readonly<Record<'get' | 'query', number>>;
+
 const BATCH = 1000;
 const HOT_KEYS = 1000;
 const READS_PER_THREAD = 20_000;
@@ -68,10 +71,12 @@ async function runTask(): Promise<Results | undefined> {
   if (task.kind === 'import') return importLines(task.lines);
   const startMs = performance.now();
   await using store = await openPackages(options);
+  check(store.get(nameOf(0)), 0);
+  const get = nsSince(startMs);
   checkOwner(store, 0);
-  const firstQueryNs = nsSince(startMs);
-  if (!isMainThread) return void (await runThread(store, firstQueryNs));
-  if (task.kind === 'start') return await start(store, firstQueryNs);
+  const firstNs = { get, query: nsSince(startMs) };
+  if (!isMainThread) return void (await runThread(store, firstNs));
+  if (task.kind === 'start') return await start(store, firstNs);
   return { ...read(store), ...(await overwrite(store)) };
 }
 
@@ -100,7 +105,7 @@ function writeLines(path: string): Results {
   return {};
 }
 
-/** The equivalent of `tangolog import` for SQLite. */
+/** The equivalent of `tangolog import` for a peer. */
 async function importLines(path: string): Promise<Results> {
   const store = await openPackages(options);
   const batch: [string, Package][] = [];
@@ -117,16 +122,16 @@ async function importLines(path: string): Promise<Results> {
 async function startThread({ tango }: PackageStore) {
   const workerData = [{ ...options, handle: tango?.handle }, task];
   const worker = new Worker(new URL(import.meta.url), { workerData });
-  const [firstQueryNs]: number[] = await once(worker, 'message');
+  const [firstNs]: FirstNs[] = await once(worker, 'message');
   const stop = async (mtime = packageOf(0).mtime): Promise<number> => {
     worker.postMessage(mtime);
     const [[longestNs]] = await Promise.all([once(worker, 'message'), once(worker, 'exit')]);
     return longestNs;
   };
-  return { firstQueryNs, stop };
+  return { firstNs, stop };
 }
 
-async function runThread(store: PackageStore, firstQueryNs: number): Promise<void> {
+async function runThread(store: PackageStore, firstNs: FirstNs): Promise<void> {
   const get = (n: number) => check(store.get(nameOf(n)), n);
   for (let i = 0; i < Math.min(READS_PER_THREAD, task.records); i++) get(randomRecord());
   for (let i = 0; i < HOT_KEYS; i++) checkOwner(store, randomRecord());
@@ -137,7 +142,7 @@ async function runThread(store: PackageStore, firstQueryNs: number): Promise<voi
     longestNs = Math.max(longestNs, nsSince(startMs));
   };
   const timer = task.kind === 'use' ? setInterval(timeGet, 1) : undefined;
-  parentPort!.postMessage(firstQueryNs);
+  parentPort!.postMessage(firstNs);
   const [mtime] = await once(parentPort!, 'message');
   clearInterval(timer);
   timeGet();
@@ -145,17 +150,18 @@ async function runThread(store: PackageStore, firstQueryNs: number): Promise<voi
   parentPort!.postMessage(longestNs);
 }
 
-async function start(store: PackageStore, restartNs: number): Promise<Results> {
+async function start(store: PackageStore, restartNs: FirstNs): Promise<Results> {
   const threads = [];
   while (threads.length < task.threadCount - 1) threads.push(await startThread(store));
   const rss = rssMiB();
   for (const thread of threads) await thread.stop();
-  const times = threads.map(({ firstQueryNs }) => firstQueryNs).sort((a, b) => a - b);
-  return {
-    'first query, new thread': result(times[times.length >> 1], 'ns', times.length),
-    'first query, restart': result(restartNs, 'ns', 1),
-    RSS: result(rss, 'MiB', task.threadCount),
-  };
+  const results: Results = { RSS: result(rss, 'MiB', task.threadCount) };
+  for (const call of ['get', 'query'] as const) {
+    const times = threads.map(({ firstNs }) => firstNs[call]).sort((a, b) => a - b);
+    results[`first ${call}, new thread`] = result(times[times.length >> 1], 'ns', times.length);
+    results[`first ${call}, restart`] = result(restartNs[call], 'ns', 1);
+  }
+  return results;
 }
 
 function read(store: PackageStore): Results {

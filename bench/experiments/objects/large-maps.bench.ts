@@ -27,25 +27,25 @@ const parameters = {
 } as const;
 
 type Sizes = Record<keyof typeof parameters, number>;
-type Contender = Pick<PackageOptions, 'build' | 'isSorted'>;
+type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted'>;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'large-maps',
   title: 'Large maps in many threads',
-  description: 'Loading, start-up, memory, reads and overwrites, compared with SQLite.',
+  description: 'Loading, start-up, memory, reads and overwrites, compared with lmdb and SQLite.',
   parameters,
   async run(sizes, report) {
-    const contenders = findContenders(report).filter(({ build }) => build !== undefined);
+    const contenders = findContenders(report);
     if (isPeerInstalled('better-sqlite3')) contenders.push({ name: 'sqlite' });
-    // SQLite has only one kind of table, so it is measured once.
-    let sqlite: Results | undefined;
+    // A peer has only one kind of map, so it is measured once.
+    const ofPeers: Record<string, Results> = {};
     for (const object of ['map', 'sortedMap']) {
       const measured: Results[] = [];
       for (const { name, build } of contenders) {
         report.progress(`${object}: ${name}`);
-        if (build === undefined) sqlite ??= await measure({}, sizes);
+        if (build === undefined) ofPeers[name] ??= await measure({ peer: name }, sizes);
         measured.push(
-          build ? await measure({ build, isSorted: object !== 'map' }, sizes) : sqlite!,
+          build ? await measure({ build, isSorted: object !== 'map' }, sizes) : ofPeers[name],
         );
       }
       for (const [name, { unit, value, ...work }] of Object.entries(measured[0])) {
@@ -82,12 +82,12 @@ async function loadAndStart(contender: Contender, sizes: Sizes, next?: 'use'): P
 }
 
 /** Measures the CPU time of a whole process that imports the records from JSON lines. */
-async function measureImport({ build }: Contender, sizes: Sizes): Promise<Results> {
+async function measureImport({ build, peer }: Contender, sizes: Sizes): Promise<Results> {
   using folder = new TrialFolder(tmpdir());
   const [directory, lines] = ['store', 'lines.json'].map((name) => join(folder.path, name));
   mkdirSync(directory);
   await run({ directory }, { ...sizes, kind: 'write lines', lines });
-  if (build === undefined) return run({ directory }, { ...sizes, kind: 'import', lines });
+  if (build === undefined) return run({ directory, peer }, { ...sizes, kind: 'import', lines });
   const command = fileURLToPath(new URL('bench/tangolog.js', build));
   const printsCpu = `data:text/javascript,
     import { isMainThread } from 'node:worker_threads';

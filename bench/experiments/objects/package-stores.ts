@@ -7,8 +7,10 @@ import { loadPeer } from '../../stores/peer-packages.ts';
 import type { Sqlite } from '../../stores/sqlite.ts';
 
 export interface PackageOptions {
-  /** The URL of a tangolog build's index.js. If undefined, the store is SQLite. */
+  /** The URL of a tangolog build's index.js. If undefined, the store is `peer`. */
   readonly build?: string | undefined;
+  /** 'lmdb' or 'sqlite'. */
+  readonly peer?: string | undefined;
   readonly directory: string;
   readonly isSorted?: boolean;
   readonly historyBytes?: number | undefined;
@@ -49,8 +51,8 @@ export function packageOf(n: number, mtime = 1.7e12 + n) {
 }
 
 export async function openPackages(options: PackageOptions): Promise<PackageStore> {
-  const { build, isSorted, handle, ...openOptions } = options;
-  if (build === undefined) return openSqlite(options.directory);
+  const { build, peer, isSorted, handle, ...openOptions } = options;
+  if (build === undefined) return (peer === 'lmdb' ? openLmdb : openSqlite)(options.directory);
   const { attach, open } = (await import(build)) as typeof import('../../../index.ts');
   const tango = await (handle ? attach(handle) : open(openOptions));
   const [by, each] = [({ section }: Package) => section, ({ files }: Package) => files];
@@ -69,6 +71,52 @@ export async function openPackages(options: PackageOptions): Promise<PackageStor
     values: () => map.values(),
     ownersOf: (file) => map.find('file', file).map(([key]) => key),
     [Symbol.asyncDispose]: () => tango.close(),
+  };
+}
+
+/** The part of an lmdb database that this file uses. */
+interface LmdbDatabase<V> {
+  openDB<T>(name: string, options?: object): LmdbDatabase<T>;
+  get(key: string): V | undefined;
+  getValues(key: string): Iterable<V>;
+  getRange(): Iterable<{ value: V }>;
+  putSync(key: string, value: V): void;
+  removeSync(key: string, value: V): void;
+  transaction(body: () => void): Promise<void>;
+  resetReadTxn(): void;
+  close(): Promise<void>;
+}
+
+function openLmdb(path: string): PackageStore {
+  const lmdb = loadPeer('lmdb') as { open(options: object): LmdbDatabase<never> };
+  const root = lmdb.open({ path, noSubdir: false, noMemInit: true, overlappingSync: false });
+  const packages = root.openDB<Package>('packages', { sharedStructuresKey: Symbol.for('shapes') });
+  const [sections, files] = ['sections', 'files'].map((name) =>
+    root.openDB<string>(name, { dupSort: true, encoding: 'ordered-binary' }),
+  );
+  const index = (change: 'putSync' | 'removeSync', name: string, value: Package): void => {
+    sections[change](value.section, name);
+    for (const file of value.files) files[change](file, name);
+  };
+  const put = (pairs: Pairs): void => {
+    for (const [name, value] of pairs) {
+      const old = packages.get(name);
+      if (old !== undefined) index('removeSync', name, old);
+      packages.putSync(name, value);
+      index('putSync', name, value);
+    }
+  };
+  return {
+    put: (pairs) => root.transaction(() => put(pairs)),
+    get(key) {
+      root.resetReadTxn();
+      return packages.get(key)!;
+    },
+    *values() {
+      for (const { value } of packages.getRange()) yield value;
+    },
+    ownersOf: (file) => [...files.getValues(file)],
+    [Symbol.asyncDispose]: () => root.close(),
   };
 }
 
