@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Tango, TangoMap, TangoSortedMap } from '../../index.ts';
+import { MapAccess } from '../map-access.ts';
 
 export const HOUR_MS = 3_600_000;
 
@@ -16,6 +17,11 @@ export interface Setting {
 }
 
 export type Cases = Readonly<Record<string, (setting: Setting) => Promise<void>>>;
+
+/** With etcd, a read waits for a round trip, during which a later write may complete. */
+export function readsSeeLaterWrites(map: TangoMap): boolean {
+  return new MapAccess(map, false).needsSync;
+}
 
 export async function serve(app: RequestListener): Promise<{ readonly url: string } & Disposable> {
   // A connection that times out just as a slow test uses it again would fail the request.

@@ -11,7 +11,7 @@ import fastify from 'fastify';
 import type { TangoMap } from '../../index.ts';
 import { type SessionStoreOptions, store } from '../express-session.ts';
 import { store as fastifyStore } from '../fastify-session.ts';
-import { type Cases, HOUR_MS, type Setting, serve } from './contract.ts';
+import { type Cases, HOUR_MS, readsSeeLaterWrites, type Setting, serve } from './contract.ts';
 
 type Action = 'count' | 'look' | 'save' | 'reload' | 'regenerate' | 'destroy';
 type Session = { visits?: number } & Record<
@@ -124,14 +124,12 @@ export const sessionCases: Cases = {
   },
 
   async 'express-session: calls that are not awaited keep their order'({ maps }) {
-    const sessions = promisifiedStore((await maps())[0]);
+    const [map] = await maps();
+    const sessions = promisifiedStore(map);
     const ann = sessionOf('ann');
-    const calls = [
-      sessions.set('a', ann),
-      sessions.get('a'),
-      sessions.set('a', ann),
-      sessions.destroy('a'),
-    ];
+    const calls = [sessions.set('a', ann), sessions.get('a')];
+    if (readsSeeLaterWrites(map)) await calls[1];
+    calls.push(sessions.set('a', ann), sessions.destroy('a'));
     assert.deepEqual((await Promise.all(calls))[1], ann);
     assert.equal(await sessions.get('a'), undefined);
   },

@@ -162,6 +162,8 @@ inLongRun(kinds)(
       await tango.transact(() => [from.setSync('sent', 'the transfer'), to.setSync('got', 5)]);
       await other.set('key', 1);
       await tango.checkpoint();
+      // The next change must not share a batch with the checkpoint, which is about to be damaged.
+      await tango.flush();
       for (const map of [from, to, other]) await map.set('later', true);
     });
     const damaged = garbled(file, file.indexOf('the transfer'), file.lastIndexOf('only in from'));
