@@ -138,6 +138,10 @@ class StreamSource implements FeedSource<DataEntry> {
       if (position >= limit) {
         if (this.#synced >= limit) return undefined;
         for (const reader of this.#readers) await this.#context.run(reader.sync());
+        // After a restart, one trimmed position may stand for earlier entries, even beyond the limit.
+        const lowest = this.#lowest();
+        if (lowest >= limit && Number.isFinite(lowest) && this.position < limit)
+          checkNotPrefixTrimmed(this.#context.client, lowest, 'a stream');
         this.#synced = limit;
         continue;
       }

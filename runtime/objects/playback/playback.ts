@@ -294,7 +294,8 @@ export class Playback {
 
   /**
    * Follows the backpointers of the hosted streams, and returns their unplayed positions below `end` in
-   * order. Returns undefined if they exceed DENSE_SHARE, or if the file is damaged above `end`.
+   * order. Returns undefined if they exceed DENSE_SHARE, if one is trimmed, or if the file is damaged above
+   * `end`.
    */
   *#hostedPositions(end: Position): Procedure<Position[] | undefined> {
     const countMax = DENSE_SHARE * (end - this.position);
@@ -307,6 +308,8 @@ export class Playback {
         if ((damagedPosition(error) ?? -1) >= end) return undefined;
         throw error;
       }
+      // After a restart, one trimmed position may stand for earlier entries, even if it is not below `end`.
+      if (reader.nextPosition < this.#client.memory.sequencer.trimMark()) return undefined;
       for (const position of reader.takeKnown(end)) positions.add(position);
     }
     return [...positions].sort((a, b) => a - b);

@@ -275,7 +275,7 @@ inLongRun(standIns)(
     const tango = await openStore(options);
     blockUntil('the lease has expired', () => memoryOf(tango).processes?.isCutOff() === true);
     const hold = await within(WAIT_MS_MAX, 'the lock', (await tango.lock('lock')).acquire());
-    await handedOver(tango);
+    await until('the journal has a thread', () => !memoryOf(tango).threads.hasStandIn(JOURNAL));
     await (await tango.map('map')).set(0, 0);
     assert.not(hold.signal.aborted);
   },

@@ -5,6 +5,7 @@ import type { Change } from '../../../runtime/objects/history/change-feed.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
+import { open } from '../../tango.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 10_000;
@@ -94,6 +95,33 @@ history('trimmed history causes ERR_TRIMMED even after the sequencer is rebuilt'
   map.setSync('x', 100);
   const past = async (): Promise<unknown> => (await (await tango.at(5)).map('m')).get('x');
   assert.is(await codeOf(past), 'ERR_TRIMMED');
+});
+
+history('trimmed history causes ERR_TRIMMED at every position after a restart', async () => {
+  const options = { directory: logs.directory, compaction: false };
+  const earlier = logs.add(await open(options));
+  const counter = await earlier.counter('counter');
+  for (let i = 0; i < 10; i++) {
+    counter.increaseSync(1);
+    earlier.log.appendSync(new Uint8Array(1), { streams: [7] });
+  }
+  const covered = await earlier.checkpoint();
+  await earlier.forget(covered);
+  await earlier.close();
+  const tango = logs.add(await open(options));
+  for (let to = 1; to < covered; to++) {
+    const reads = [
+      () => tango.at(to),
+      () => tango.changes({ from: 0, to })[Symbol.asyncIterator]().next(),
+      () =>
+        tango.log
+          .entries({ streams: [7], from: 0, to })
+          [Symbol.asyncIterator]()
+          .next(),
+    ];
+    for (const read of reads) assert.is(await codeOf(read), 'ERR_TRIMMED', `to=${to}: ${read}`);
+  }
+  assert.is((await (await tango.at(covered)).counter('counter')).value, 10);
 });
 
 history('history is read-only and ends where the log was trimmed', async () => {
