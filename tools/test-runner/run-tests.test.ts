@@ -23,6 +23,8 @@ function run(...args: string[]): Promise<Run> {
   return new Promise((resolve) => {
     const child = spawn(process.execPath, [runner, ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
+      // In the long run, files would not share a process.
+      env: { ...process.env, LONG: undefined },
     });
     let output = '';
     child.stdout.setEncoding('utf8').on('data', (chunk: string) => {

@@ -170,6 +170,8 @@ inLongRun(diskLog)(
   async () => {
     const tango = await openStoreLog({ durability: 'later' });
     const map = await tango.map<string, number>('numbers');
+    // Start the threads, which kill() would otherwise wait for.
+    await tango.actorStats();
     const killed = tango.kill('journal');
     const code = await codeOf(() => {
       for (let i = 0; ; i++) map.setSync('one', i);

@@ -300,6 +300,7 @@ asRoot('a store accepts changes after the process has dropped its privileges', a
 asRoot('a shared store grants locks after the process has dropped its privileges', async () => {
   const options = { directory: logs.directory, processes: true, sessionTimeoutMs: 1000 };
   const peer = await logs.addPeer(Peer.inProcess()).open(options);
+  fs.chmodSync(logs.directory, 0o755);
   await peer.run(async ({ tango }) => {
     const lock = await tango.lock('lock');
     process.setuid?.(65_534);
