@@ -175,7 +175,7 @@ testIf(hasLmdb, 'lmdb: imports every database and every key', async () => {
         [new Date(7), Buffer.of(255)],
       ],
     ],
-    bytes: zeros([Uint8Array.of(0, 1), Uint8Array.of(16, 1), Uint8Array.of(255, 254)]),
+    bytes: zeros([Buffer.of(0, 1), Buffer.of(16, 1), Buffer.of(255, 254)]),
     integers: [[0, 7]],
     'by-city': [['Rome', ['ann', 'cy']]],
     shared: [[1, { a: 1 }]],
@@ -200,7 +200,7 @@ testIf(hasLmdb, 'lmdb: lists what cannot be imported', async () => {
   );
   await using tango = await imported(lines);
   assert.equal(await entriesOf(tango, 'versions'), [['a', 1]]);
-  assert.equal([...(await tango.sortedMap('mixed')).keys()], ['a', Uint8Array.of(255)]);
+  assert.equal([...(await tango.sortedMap('mixed')).keys()], ['a', Buffer.of(255)]);
   assert.match(exported(['from-lmdb.mjs', 'plain']), /"root".*"key":null,"value":2/);
   evaluate(`import { open } from 'lmdb';
     const root = open({ path: 'plain' });
