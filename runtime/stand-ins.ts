@@ -72,7 +72,11 @@ export class StandIns implements OwnerStandIns {
 
   /** Also starts the housekeeper's thread, because its monitor detects the journal's death. */
   startJournal(): Promise<void> {
-    return this.#system.startThreads([this.#journal, this.#memory.sizes.actorThreads - 1]);
+    const { sizes, threads } = this.#memory;
+    const housekeeper = sizes.actorThreads - 1;
+    // A writer needs its lease before the thread has started, so start the stand-in early.
+    if (sizes.isShared && !this.#system.isRequested(housekeeper)) threads.wake(housekeeper);
+    return this.#system.startThreads([this.#journal, housekeeper]);
   }
 
   poll(isBlocked: boolean): boolean {

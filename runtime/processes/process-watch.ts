@@ -75,6 +75,8 @@ export function processWatchTask(
       if (!isSystemError && !(error instanceof TangoError)) throw error;
     }
   };
+  // The lease in the roster ends with the previous housekeeper, so renew it at once.
+  round();
   return {
     everyMs: intervalMsOf(client.times.sessionTimeoutMs),
     round,
@@ -223,7 +225,7 @@ function openLog({ directory, file, spareDescriptor }: SharedStoreLocation) {
   try {
     descriptor = openSync(join(directory, STORE_NAME), 'r+');
   } catch (error) {
-    const isDenied = (error as NodeJS.ErrnoException).code === 'EACCES';
+    const isDenied = /^E(?:ACCES|MFILE|NFILE)$/.test(`${(error as NodeJS.ErrnoException).code}`);
     if (!isDenied || spareDescriptor === undefined) throw error;
     return { descriptor: spareDescriptor, roster: rosterOn(spareDescriptor) };
   }

@@ -40,7 +40,7 @@ export interface SharedStoreLocation extends StoreLocation {
   readonly openedAt: number;
   /** See ProcessRoster.tryEnter(). */
   readonly directoryId: number;
-  /** An open file for the housekeeper, which may start after the process has dropped its privileges. */
+  /** An open file for the housekeeper, which may start without privileges or free descriptors. */
   readonly spareDescriptor?: number;
   /** The lock page of this process, unless it cannot share one. */
   readonly page?: PageName | undefined;
