@@ -87,7 +87,8 @@ async function measureImport({ build, peer }: Contender, sizes: Sizes): Promise<
   const [directory, lines] = ['store', 'lines.json'].map((name) => join(folder.path, name));
   mkdirSync(directory);
   await run({ directory }, { ...sizes, kind: 'write lines', lines });
-  if (build === undefined) return run({ directory, peer }, { ...sizes, kind: 'import', lines });
+  if (build === undefined)
+    return await run({ directory, peer }, { ...sizes, kind: 'import', lines });
   const command = fileURLToPath(new URL('bench/tangolog.js', build));
   const printsCpu = `data:text/javascript,
     import { isMainThread } from 'node:worker_threads';
