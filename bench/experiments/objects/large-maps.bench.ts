@@ -35,7 +35,11 @@ export const experiment: Experiment<typeof parameters> = {
   description: 'Loading, start-up, memory, reads and overwrites, compared with lmdb and SQLite.',
   parameters,
   async run(sizes, report) {
-    const contenders = findContenders(report);
+    const contenders = [];
+    for (const contender of findContenders(report)) {
+      if (await hasHistoryBytes(contender.build)) contenders.push(contender);
+      else report.note(`${contender.name} was left out: it has no option historyBytes.`);
+    }
     if (isPeerInstalled('better-sqlite3')) contenders.push({ name: 'sqlite' });
     // A peer has only one kind of map, so it is measured once.
     const ofPeers: Record<string, Results> = {};
@@ -56,6 +60,20 @@ export const experiment: Experiment<typeof parameters> = {
     }
   },
 };
+
+/** False for a build whose `open()` refuses the option with which the records are loaded. */
+async function hasHistoryBytes(build: string | undefined): Promise<boolean> {
+  if (build === undefined || build === TANGOLOG.build) return true;
+  using folder = new TrialFolder(tmpdir());
+  const { open } = (await import(build)) as typeof import('../../../index.ts');
+  try {
+    await (await open({ directory: folder.path, historyBytes: 0 })).close();
+    return true;
+  } catch (error) {
+    if ((error as { code?: string }).code === 'ERR_INVALID_ARGUMENT') return false;
+    throw error;
+  }
+}
 
 async function measure(contender: Contender, sizes: Sizes): Promise<Results> {
   const results = await loadAndStart(contender, sizes, 'use');
