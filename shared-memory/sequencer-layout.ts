@@ -5,7 +5,8 @@
  *      | K, the backpointers per stream header · stream capacity ·     |  written once, when allocated
  *      | buckets in the stream index · length of the grant ring        |
  *   64 +---------------------------------------------------------------+
- *      | sealed epoch · required build epoch · built epoch             |  change with the projection
+ *      | sealed epoch · required build epoch · built epoch ·           |  change with the projection
+ *      | tail floor (64 bit): the slow tail is never lower             |
  *  128 +---------------------------------------------------------------+
  *      | lock: the holder's incarnation, or 0 if free ·                |  one cache line, because the
  *      | tail, the next position to grant: its low 32 bits ·           |  lock holder writes both
@@ -57,6 +58,7 @@ export const GRANT_RING_LENGTH = 12 / WORD_BYTES;
 export const SEALED_EPOCH = 64 / WORD_BYTES;
 export const REQUIRED_BUILD_EPOCH = 68 / WORD_BYTES;
 export const BUILT_EPOCH = 72 / WORD_BYTES;
+export const TAIL_FLOOR = 80 / LONG_BYTES;
 export const LOCK_OFFSET = 128;
 /** The tail is split into two 32-bit words, because a 64-bit load is several times slower. */
 export const TAIL_LOW = 136 / WORD_BYTES;

@@ -106,6 +106,7 @@ function* attempt(client: LogAccess, change: Change, deadline: Deadline): Proced
     // Nothing yields from here to the proposal, so all of it happens in one flight.
     if (removesLastIntactReplica(client, change)) return false;
     breakOrphanedLock(client, change);
+    retainTail(client);
     const { projection, taken } = nextProjection(client, map, change, spares);
     const next = withoutTrimmed(client, withSequencerOf(projection, change));
     for (const spare of spares) {
@@ -238,6 +239,15 @@ function breakOrphanedLock(client: LogAccess, change: Change): void {
   const owner = sequencer.lockOwner();
   if (change.sequencer === undefined || owner === 0) return;
   if (!client.membership.lives(owner)) sequencer.breakLock(owner);
+}
+
+/**
+ * Keeps the next projection from lowering the slow tail. It may merge the active range with the previous
+ * range, or remove the only unit that has the last entry. A sequencer's counter covers that entry by itself.
+ */
+function retainTail({ map, memory }: LogAccess): void {
+  const isCounted = map.sequencer !== NO_SEQUENCER;
+  memory.sequencer.raiseTailFloor(isCounted ? map.active.from : slowTailOf(memory, map));
 }
 
 /** Returns the next projection, still with the old sequencer, and the spares that it uses (`taken`). */

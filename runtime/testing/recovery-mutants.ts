@@ -108,6 +108,12 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     seenBy: paper('sequencer-paper'),
   },
   {
+    what: 'a reconfiguration lowers the slow tail',
+    file: 'runtime/recovery/reconfigure',
+    edits: [['retainTail(client);', '']],
+    seenBy: ['runtime/testing/simulation/regressions', /FAIL.*the tail does not decrease/],
+  },
+  {
     what: 'a trim is not sent to the unit that is being rebuilt',
     file: 'runtime/log/chain',
     edits: [['(yield* trimRebuildTargets(chain)) && ', '']],

@@ -1,7 +1,7 @@
 /** Regression tests for the log, each reduced to the shortest program that reproduces its bug. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { clientActor } from '../../../actors/actor-ids.ts';
+import { clientActor, type UnitId } from '../../../actors/actor-ids.ts';
 import { Message, MessageType } from '../../../actors/message.ts';
 import { NO_FAULTS } from '../../../actors/simulation/faults.ts';
 import { Simulation } from '../../../actors/simulation/simulation.ts';
@@ -11,6 +11,8 @@ import { within } from '../../../shared-memory/testing/within.ts';
 import { completePosition, fillPosition, trimPrefix } from '../../log/chain.ts';
 import type { LinkKind } from '../../log/client-options.ts';
 import { open } from '../../open.ts';
+import { applyProjectionChange } from '../../recovery/projection-change.ts';
+import { rebuildOne } from '../../recovery/rebuild.ts';
 import { reconfigure } from '../../recovery/reconfigure.ts';
 import { SimulatedLog } from '../../simulation/simulated-log.ts';
 import { Tango } from '../../tango.ts';
@@ -227,6 +229,55 @@ regressions('a position that was trimmed, and then lost, counts as trimmed', () 
     log.ran(1, (client) => completePosition(client, 1)),
     undefined,
   );
+});
+
+/** Returns a log of two chains with three entries and no sequencer. */
+function logWithoutSequencer(spares: number): SimulatedLog {
+  const world = new Simulation({ seed: 1, faults: NO_FAULTS });
+  const shape = { chains: 2, replicas: 2, clients: 2, spares };
+  const log = new SimulatedLog(world, { ...shape, links: ['direct'], isPaced: () => false });
+  log.ran(0, (client) => applyProjectionChange(client, { sequencer: 'none' }));
+  for (const value of ['a', 'b', 'c']) log.appended(0, value);
+  return log;
+}
+
+function removeUnit(log: SimulatedLog, unit: UnitId): void {
+  const change = { lost: new Set([unit]) };
+  log.ran(0, (client) => reconfigure(client, ({ map }) => (map.has(unit) ? change : undefined)));
+}
+
+const MERGES = {
+  'the spare joins': (log: SimulatedLog) => void log.ran(0, rebuildOne),
+  'the spare is lost': (log: SimulatedLog) => {
+    const spare = log.map().active.extents[0].chain[1];
+    // The memory of the unit that the spare replaced must not become the next spare.
+    log.memory.unit(0).claim(0, log.clients[1].incarnation);
+    removeUnit(log, spare);
+  },
+};
+for (const [when, merge] of Object.entries(MERGES)) {
+  regressions(`the tail does not decrease when two ranges merge because ${when}`, () => {
+    const log = logWithoutSequencer(1);
+    removeUnit(log, log.map().chainOf(0)[0]);
+    assert.equal([log.projection.ranges.length, log.tail], [2, 4]);
+    merge(log);
+    assert.equal([log.projection.ranges.length, log.tail], [1, 4]);
+    log.ran(0, (client) => applyProjectionChange(client, { sequencer: 'replace' }));
+    assert.is(log.appended(0, 'd'), 4);
+  });
+}
+
+regressions('the tail does not decrease when only a removed head had the last entry', () => {
+  const log = logWithoutSequencer(0);
+  const [head, below] = log.map().chainOf(3);
+  const { slots } = log.clients[1].memory.unit(below);
+  slots.tryWrite = slots.tryWriteGranted = (): never => {
+    throw new Error('stalled');
+  };
+  assert.throws(() => log.append(1, 'd'));
+  assert.is(log.tail, 4);
+  removeUnit(log, head);
+  assert.is(log.tail, 4);
 });
 
 regressions.run();
