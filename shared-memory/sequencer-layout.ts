@@ -12,7 +12,9 @@
  *      | tail, the next position to grant: its low 32 bits ·           |  lock holder writes both
  *      | the tail divided by TAIL_UNIT                                 |
  *  256 +---------------------------------------------------------------+
- *      | decided mark (64 bit): there is no hole below it              |
+ *      | decided mark (64 bit): there is no hole below it ·            |
+ *      | attempt limit (64 bit): appends without a sequencer have      |
+ *      |   tried only positions below it                               |
  *  320 +---------------------------------------------------------------+
  *      | trim mark (64 bit): every position below it is trimmed ·      |
  *      | window mark (64 bit): positions below it are read from the    |
@@ -65,6 +67,7 @@ export const TAIL_LOW = 136 / WORD_BYTES;
 export const TAIL_HIGH = 140 / WORD_BYTES;
 export const TAIL_UNIT = 2 ** 30;
 export const DECIDED_MARK = 256 / LONG_BYTES;
+export const ATTEMPT_LIMIT = 264 / LONG_BYTES;
 export const TRIM_MARK = 320 / LONG_BYTES;
 export const WINDOW_MARK = 328 / LONG_BYTES;
 export const PAUSED_UNTIL = 336 / LONG_BYTES;

@@ -186,6 +186,8 @@ function* waitForJournal(client: LogAccess): Procedure<void> {
 function pickNextPosition(client: LogAccess, append: AppendOperation): void {
   if (append.header.streamCount > 0) throw noSequencerError();
   const position = Math.max(client.tail(), append.header.position + 1);
+  // Raised BEFORE the write is sent, which may be served after this thread has died.
+  client.memory.sequencer.raiseAttemptLimit(position + 1);
   if (!append.grant(position, new Int32Array(0))) throw stagingError(append);
 }
 
@@ -327,7 +329,8 @@ function* isOurs(client: LogAccess, append: AppendOperation): Procedure<boolean>
 /**
  * Determines the outcome of an append whose entry the head may hold, after the epoch has changed, a unit's
  * thread has exited, or the position was evicted (protocol.md#unknown-fate). A position at or above the new
- * tail was never written. A position below it is filled, and the writer id then shows whose entry it holds.
+ * tail was never written, and a seal keeps it so. Any other position is filled, and the writer id then shows
+ * whose entry it holds.
  */
 function* resolveOutcome(
   client: LogAccess,
@@ -341,13 +344,23 @@ function* resolveOutcome(
     if (deadline.passed) throw unknownOutcomeError(append, 'the new sequencer is not ready');
     yield* waitForSequencer(deadline, backoff);
   }
-  if (position >= client.tail()) return 'lost';
+  if (position >= client.tail() && isWriteSealed(client, append)) return 'lost';
   const entry = yield* fillOwnPosition(client, append);
   if (entry.kind === 'trimmed')
     throw unknownOutcomeError(append, 'the position was trimmed in the meantime');
   if (entry.kind === 'junk') return 'lost';
   const { writer } = entry;
   return writer.thread === writerThread && writer.sequence === writerSequence ? 'done' : 'lost';
+}
+
+/**
+ * Returns whether the head can no longer accept the append's write. A write outlives the exit of a stand-in,
+ * whose successor serves the same mailbox.
+ */
+function isWriteSealed({ map, memory }: LogAccess, { header, extent }: AppendOperation): boolean {
+  const [head] = extent.chain;
+  if (map.epoch === header.epoch) return false;
+  return !map.has(head) || memory.unit(head).slots.sealedEpoch() >= header.epoch;
 }
 
 /**

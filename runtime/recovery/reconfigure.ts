@@ -18,7 +18,7 @@ import {
   unitIndex,
 } from '../../actors/actor-ids.ts';
 import { DRAIN_CHECK_MS, DRAIN_CHECK_MS_MAX } from '../../actors/config.ts';
-import { slowTailOf, tailOf } from '../../actors/log-memory.ts';
+import { knowsTail, slowTailOf, tailOf } from '../../actors/log-memory.ts';
 import { type ActorId, MessageType } from '../../actors/message.ts';
 import {
   cloned,
@@ -242,10 +242,12 @@ function breakOrphanedLock(client: LogAccess, change: Change): void {
 }
 
 /**
- * Keeps the next projection from lowering the slow tail. It may merge the active range with the previous
- * range, or remove the only unit that has the last entry. A sequencer's counter covers that entry by itself.
+ * Keeps the next projection from lowering a tail that comes from the units. It may merge the active range
+ * with the previous one, or remove the only unit that has the last entry. If a sequencer has granted that
+ * entry's position, its counter covers the entry.
  */
 function retainTail({ map, memory }: LogAccess): void {
+  if (knowsTail(memory, map)) return;
   const isCounted = map.sequencer !== NO_SEQUENCER;
   memory.sequencer.raiseTailFloor(isCounted ? map.active.from : slowTailOf(memory, map));
 }

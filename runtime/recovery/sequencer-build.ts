@@ -41,7 +41,8 @@ export function* buildSequencer(client: LogAccess, deadline: Deadline): Procedur
     const tail = Math.max(sequencer.tail(), slowTailOf(client.memory, client.map));
     yield* decideBelow(client, tail);
     const state = yield* scanStreams(client, tail);
-    if (client.map.projection.sequencerSince !== since) continue;
+    // A new range may have raised the tail meanwhile, and the built sequencer must not lower it again.
+    if (client.tail() > tail || client.map.projection.sequencerSince !== since) continue;
     if (!install(client, tail, state)) yield* pause(LOCKED_PAUSE_MS);
   }
 }

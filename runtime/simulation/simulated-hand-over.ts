@@ -124,8 +124,10 @@ export class HandOver {
     });
   }
 
-  #takeOver(standIn: SimulatedThread, incarnation: number, fate: Fate): void {
+  #takeOver(standIn: SimulatedThread, incarnation: number, planned: Fate): void {
     const { buffers, supervisor, world } = this.#log;
+    // The faults may have ended since this one was planned.
+    const fate = this.#faultRate === 0 ? 'thread took over' : planned;
     const threads = new ThreadTable(buffers.threads);
     if (fate === 'thread died before it became the tenant')
       replace(threads, 'completeTakeOver', () => () => {});

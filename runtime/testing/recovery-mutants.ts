@@ -82,7 +82,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     what: 'an append that finds its value in a new epoch appends again',
     file: 'runtime/log/append-procedure',
-    edits: [["if (position >= client.tail())\n        return 'lost';", "return 'lost';"]],
+    edits: [['if (position >= client.tail() && isWriteSealed(client, append))', 'if (true)']],
     seenBy: seedsFrom(10),
     andBy: explored(TWO_ENTRIES, /two positions/),
   },
@@ -112,6 +112,24 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     file: 'runtime/recovery/reconfigure',
     edits: [['retainTail(client);', '']],
     seenBy: ['runtime/testing/simulation/regressions', /FAIL.*the tail does not decrease/],
+  },
+  {
+    what: 'a new sequencer ignores that the tail rose during its build',
+    file: 'runtime/recovery/sequencer-build',
+    edits: [['client.tail() > tail || ', '']],
+    seenBy: seedsFrom(504_959),
+  },
+  {
+    what: "a dead thread's chunks are freed although its write without a sequencer is pending",
+    file: 'runtime/log/append-procedure',
+    edits: [['client.memory.sequencer.raiseAttemptLimit(position + 1);', '']],
+    seenBy: ['runtime/testing/simulation/regressions', /FAIL.*after its thread has died/],
+  },
+  {
+    what: "an append moves on although a stand-in's successor may still serve its write",
+    file: 'runtime/log/append-procedure',
+    edits: [[' && isWriteSealed(client, append)', '']],
+    seenBy: ['runtime/testing/simulation/simulation', /FAIL.*outlives a stand-in/],
   },
   {
     what: 'a trim is not sent to the unit that is being rebuilt',

@@ -280,4 +280,19 @@ regressions('the tail does not decrease when only a removed head had the last en
   assert.is(log.tail, 4);
 });
 
+regressions('a write without a sequencer may be served after its thread has died', () => {
+  const world = new Simulation({ seed: 1, faults: NO_FAULTS });
+  const log = new SimulatedLog(world, { replicas: 1, clients: 2, links: ['mailbox'] });
+  log.ran(0, (client) => applyProjectionChange(client, { sequencer: 'none' }));
+  log.append(1, 'late');
+  // The thread's exit is announced while its write is still in the unit's mailbox.
+  world.kill(clientActor(1));
+  log.supervisor.announceEnd(log.clients[1].incarnation);
+  assert.equal(log.at(0), ['unwritten']);
+  world.run({ untilMs: world.now() + 100 });
+  assert.match(log.at(0)[0], /:late$/);
+  assert.is(log.appended(0, 'next'), 1);
+  assert.match(log.at(0)[0], /:late$/);
+});
+
 regressions.run();

@@ -68,4 +68,20 @@ simulation('finishes a rebuild in a log whose slots are full, once it is trimmed
   runSeeds({ name: 'log', file: import.meta.url, run: simulateLog, from: 173_370, count: 1 });
 });
 
+simulation(
+  'replaces the sequencer of a log whose slots are full, after two ranges have merged',
+  () => {
+    runSeeds({ name: 'log', file: import.meta.url, run: simulateLog, from: 186_294, count: 1 });
+  },
+);
+
+simulation('retains the tail of a range that begins while the sequencer is being built', () => {
+  runSeeds({ name: 'log', file: import.meta.url, run: simulateLog, from: 504_959, count: 1 });
+});
+
+simulation('appends once without a sequencer, if the write outlives a stand-in', () => {
+  for (const from of [815_801, 821_031])
+    runSeeds({ name: 'hand-over', file: import.meta.url, run: simulateHandOver, from, count: 1 });
+});
+
 simulation.run();
