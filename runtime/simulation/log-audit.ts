@@ -73,7 +73,7 @@ export function auditLog(log: SimulatedLog, auditor: number, options: AuditOptio
       if (player.stream === stream && !grantsAnew) checkPlayer(player, scanned);
     }
   }
-  if (isComplete) checkRebuilt(log, auditor, entries, options);
+  if (isComplete) checkRebuilt(log, auditor, entries, streams);
   return entries.map((one) => {
     if (one === undefined) return 'lost';
     const entry = toPublicEntry(one);
@@ -105,12 +105,10 @@ function checkRebuilt(
   log: SimulatedLog,
   auditor: number,
   entries: Scan,
-  { streams, grantsAnew }: AuditOptions,
+  streams: readonly StreamId[],
 ): void {
   log.ran(auditor, (client) => applyProjectionChange(client, { sequencer: 'replace' }));
   const { sequencer, sizes } = log.memory;
-  // If a position was granted twice, a checkpoint may list it under the streams of the first grant.
-  if (grantsAnew && sequencer.checkpointPosition() > 0) return;
   const trimmed = sequencer.trimMark();
   for (const stream of streams) {
     const scanned = scannedPositions(entries, stream);

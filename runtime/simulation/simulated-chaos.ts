@@ -59,6 +59,8 @@ export function drawChaos(random: Random): ChaosPlan {
 }
 
 export class Chaos {
+  /** Returns whether a checkpoint of the stream state is in progress. */
+  isCheckpointing = (): boolean => false;
   readonly #world: Simulation;
   readonly #log: SimulatedLog;
   readonly #plan: ChaosPlan;
@@ -222,6 +224,8 @@ export class Chaos {
   #loseSequencer(observer: Observer): void {
     const { sequencer } = this.#log.memory;
     if (sequencer.builtEpoch() >= sequencer.requiredBuildEpoch()) return;
+    // The checkpoint would list grants that are then repeated. A real loss ends the checkpoint's process too.
+    if (this.isCheckpointing()) return;
     const known = Math.max(sequencer.trimMark(), sequencer.decidedMark());
     const least = Math.max(this.#log.map().active.from, known);
     const tail = Math.max(least, sequencer.tail() - 1 - this.#random.below(8));

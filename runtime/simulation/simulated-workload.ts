@@ -153,6 +153,7 @@ class Seed {
       batches: this.#log.world.seed % 4 === 2,
       change: shape.reconfigures ? () => this.#chaos.change() : undefined,
     });
+    this.#chaos.isCheckpointing = () => this.#clients.checkpoints > 0;
     this.#owner = this.#log.addClient('mailbox');
     const { supervisor } = this.#log;
     supervisor.repairer = (then) => this.#log.run(this.#owner, repair, then);
