@@ -108,12 +108,12 @@ export class StoreMember {
    * granted position has been lost, so none has to become junk.
    */
   contents(): StoreContents {
-    const { segments, last, offset } = this.cursor;
+    const { segments, last, offset, segmentIndex: index } = this.cursor;
     const started = withoutOriginals(segments.read()).filter(({ number }) => number <= last.number);
-    return {
-      ...contentsOf(this.#parts.store.shape, segmentsFrom(started, last.trimMark), last, offset),
-      window: 0,
-    };
+    // If everything up to the cursor is trimmed, other processes may have reused even the cursor's segment.
+    const own = { index, first: last.first, number: last.number };
+    const used = started.length > 0 ? segmentsFrom(started, last.trimMark) : [own];
+    return { ...contentsOf(this.#parts.store.shape, used, last, offset), window: 0 };
   }
 
   /** Lets this process's threads read and write the store. Call it AFTER joining. */

@@ -239,7 +239,7 @@ export class StoreScanner {
 /** Describes a store that uses `segments`, and whose last batch is `batch` at the file offset `last`. */
 export function contentsOf(
   { segmentBytes }: StoreShape,
-  segments: readonly StartedSegment[],
+  segments: readonly Pick<StartedSegment, 'index' | 'first' | 'number'>[],
   batch: FoundBatch,
   last: number,
 ): StoreContents {

@@ -57,4 +57,9 @@ simulation(`upholds its guarantees during hand-overs in ${HAND_OVER_SEEDS} seeds
   runSeeds({ ...run, count: HAND_OVER_SEEDS }).expectMarks(['thread took over', ...rare]);
 });
 
+simulation('opens a trimmed store whose segments are all reused while the process joins', () => {
+  const run = { name: 'shared store', file: import.meta.url, run: simulateSharedStore };
+  runSeeds({ ...run, from: 259_823, count: 1 });
+});
+
 simulation.run();
