@@ -91,6 +91,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     file: 'runtime/recovery/sequencer-build',
     edits: [
       ['Math.max(sequencer.tail(), slowTailOf(client.memory, client.map))', 'sequencer.tail()'],
+      ['client.tail() > tail || ', ''],
     ],
     seenBy: seedsFrom(17),
   },
@@ -98,6 +99,8 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     what: 'a sequencer serves before it is built',
     file: 'shared-memory/sequencer-memory',
     edits: [['built >= this.requiredBuildEpoch()', 'built >= 0']],
+    // The build would otherwise start again after each of the early grants.
+    with: [{ file: 'runtime/recovery/sequencer-build', edits: [['client.tail() > tail || ', '']] }],
     seenBy: seedsFrom(34),
     andBy: explored(TWO_ENTRIES, /the stream is at|replicas|two positions|acknowledged/),
   },
