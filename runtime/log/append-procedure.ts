@@ -329,8 +329,8 @@ function* isOurs(client: LogAccess, append: AppendOperation): Procedure<boolean>
 /**
  * Determines the outcome of an append whose entry the head may hold, after the epoch has changed, a unit's
  * thread has exited, or the position was evicted (protocol.md#unknown-fate). A position at or above the new
- * tail was never written, and a seal keeps it so. Any other position is filled, and the writer id then shows
- * whose entry it holds.
+ * tail was never written, and cannot be if the head is sealed. Any other position is filled, and the writer
+ * id then shows whose entry it holds.
  */
 function* resolveOutcome(
   client: LogAccess,

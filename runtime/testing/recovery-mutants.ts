@@ -18,6 +18,11 @@ const OLD_TOKEN: Mutation = {
     ],
   ],
 };
+/** Lets a build finish although the tail has risen. Some mutants would otherwise repeat it forever. */
+const SINGLE_BUILD: Mutation = {
+  file: 'runtime/recovery/sequencer-build',
+  edits: [['client.tail() > tail || ', '']],
+};
 /** Adds pauses, so that other threads can run between accesses that a reconfiguration makes in one flight. */
 const EXTRA_PAUSES: Mutation = {
   file: 'runtime/recovery/reconfigure',
@@ -91,7 +96,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     file: 'runtime/recovery/sequencer-build',
     edits: [
       ['Math.max(sequencer.tail(), slowTailOf(client.memory, client.map))', 'sequencer.tail()'],
-      ['client.tail() > tail || ', ''],
+      ...SINGLE_BUILD.edits,
     ],
     seenBy: seedsFrom(17),
   },
@@ -99,8 +104,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     what: 'a sequencer serves before it is built',
     file: 'shared-memory/sequencer-memory',
     edits: [['built >= this.requiredBuildEpoch()', 'built >= 0']],
-    // The build would otherwise start again after each of the early grants.
-    with: [{ file: 'runtime/recovery/sequencer-build', edits: [['client.tail() > tail || ', '']] }],
+    with: [SINGLE_BUILD],
     seenBy: seedsFrom(34),
     andBy: explored(TWO_ENTRIES, /the stream is at|replicas|two positions|acknowledged/),
   },
@@ -118,8 +122,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a new sequencer ignores that the tail rose during its build',
-    file: 'runtime/recovery/sequencer-build',
-    edits: [['client.tail() > tail || ', '']],
+    ...SINGLE_BUILD,
     seenBy: seedsFrom(504_959),
   },
   {
