@@ -193,6 +193,17 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
     return true;
   }
 
+  /**
+   * A lost batch may have forced a trim. This overrides no pin of a running process, because segments are
+   * reused only below the trim marks of all processes that are not frozen.
+   */
+  trimTo(trimMark: Position): void {
+    const { sequencer, views } = this.#client.memory;
+    this.#progress.raiseTrimMark(trimMark);
+    sequencer.raiseTrimMark(trimMark);
+    views.wakeWaiters();
+  }
+
   // The methods of RecordVisitor.
 
   /** Applies an entry of the file, unless this process has it already. Needs the sequencer's lock. */

@@ -67,6 +67,8 @@ export interface BatchVisitor {
   visit(batch: FoundBatch, reader: BatchReader, at: number): boolean;
   /** Reports that the file has lost positions below `trimMark`. Returns false to be called again later. */
   skipTo(trimMark: number): boolean;
+  /** Reports that the file has lost batches below `trimMark`, although the visitor has their positions. */
+  trimTo?(trimMark: number): void;
 }
 
 /** A visitor for a cursor that only has to find the end of the store. */
@@ -262,7 +264,7 @@ export class BatchCursor {
       start = startFor(trimMark);
       if (start === undefined) return 'unclear';
       if (!visitor.skipTo(trimMark)) return 'blocked';
-    }
+    } else if (start.first === tail) visitor.trimTo?.(start.batch.trimMark);
     if (last.bytes > 0 && last.number > this.#reached.number) this.#reached = last;
     this.enter(start);
     return 'moved';

@@ -91,6 +91,12 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     seenBy: simulation(/a read sees every append|no position is granted twice/, 2),
   },
   {
+    what: 'a process that was frozen misses a forced trim whose batch is overwritten',
+    file: 'runtime/store/batch-cursor',
+    edits: [['start.first === tail)', 'false)']],
+    seenBy: simulation(/a read sees every trim/, 897_085),
+  },
+  {
     what: 'a header claims that all earlier batches are synced',
     file: WRITER,
     edits: [['unsynced,\n            isTrimForced:', 'unsynced: 0, isTrimForced:']],

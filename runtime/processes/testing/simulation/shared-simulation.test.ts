@@ -62,4 +62,9 @@ simulation('opens a trimmed store whose segments are all reused while the proces
   runSeeds({ ...run, from: 259_823, count: 1 });
 });
 
+simulation('applies a forced trim whose batch was overwritten while the process was frozen', () => {
+  const run = { name: 'shared hand-over', file: import.meta.url, run: simulateSharedHandOver };
+  runSeeds({ ...run, from: 897_085, count: 1 });
+});
+
 simulation.run();
