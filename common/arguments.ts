@@ -66,12 +66,6 @@ export function checkKeys(what: string, options: unknown, known: readonly string
   if (typeof options !== 'object' || options === null) {
     throw invalid('options', options, 'an object');
   }
-  // A value such as an AbortSignal has no keys, so it would pass for empty options.
-  const builtIn = Object.getPrototypeOf(options) !== Object.prototype && builtInNameOf(options);
-  if (builtIn) {
-    const text = `the options of ${what} must be an object with some of ${known.join(', ')}`;
-    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: class=${builtIn}`);
-  }
   for (const key of Object.keys(options)) {
     if (known.includes(key)) continue;
     const nearest = nearestWord(key, known);
@@ -81,11 +75,17 @@ export function checkKeys(what: string, options: unknown, known: readonly string
   }
 }
 
-const BUILT_IN_TAG = /^\[object (AbortSignal|\w*Array|ArrayBuffer|Date|Promise|RegExp|URL)\]$/;
+const BUILT_IN_TAG = /^\[object (\w*Array|ArrayBuffer|Date|Promise|RegExp|URL)\]$/;
 
-/** Returns the class name of a built-in value that may be passed by mistake for options, or undefined. */
-export function builtInNameOf(value: unknown): string | undefined {
-  return BUILT_IN_TAG.exec(Object.prototype.toString.call(value))?.[1];
+/**
+ * Throws ERR_INVALID_ARGUMENT for a value such as a URL or a RegExp, which checkKeys() accepts because it has
+ * no keys. Only for calls that would lose data if they took such a value for empty options.
+ */
+export function checkNotBuiltIn(what: string, options: unknown): void {
+  const name = BUILT_IN_TAG.exec(Object.prototype.toString.call(options))?.[1];
+  if (name === undefined) return;
+  const text = `the options of ${what} must be a plain object: class=${name}`;
+  throw new TangoError('ERR_INVALID_ARGUMENT', text);
 }
 
 /** Returns a message suffix that suggests the closest known word, or lists all known words. */

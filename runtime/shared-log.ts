@@ -31,7 +31,6 @@ import {
   type ProjectionChange,
 } from './recovery/projection-change.ts';
 import type { StreamCursor } from './stream-cursor.ts';
-import { hasOptions, hasSurplus, rejectSurplus, surplusError } from './surplus-arguments.ts';
 
 /** The options of {@link SharedLog.append} and {@link SharedLog.appendMany}. */
 export interface AppendOptions {
@@ -220,7 +219,6 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   read(position: Position): Promise<LogEntry> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('read', arguments, 1);
     return timeSliced(this.#read(position));
   }
 
@@ -229,7 +227,6 @@ export class SharedLog {
    * read from the store's file. See {@link read}.
    */
   readSync(position: Position): LogEntry {
-    if (hasSurplus(arguments, 1)) throw surplusError('readSync', arguments, 1);
     this.#openState.check();
     checkPosition(position);
     this.#syncStore();
@@ -276,7 +273,6 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   fill(position: Position): Promise<LogEntry> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('fill', arguments, 1);
     return runTimeSliced(async () =>
       toPublicEntry(await this.#run(this.#belowTail(position, decidePosition))),
     );
@@ -284,7 +280,6 @@ export class SharedLog {
 
   /** Decides the contents of a position, and blocks the thread until that is done. See {@link fill}. */
   fillSync(position: Position): LogEntry {
-    if (hasSurplus(arguments, 1)) throw surplusError('fillSync', arguments, 1);
     return toPublicEntry(this.#runSync(this.#belowTail(position, decidePosition)));
   }
 
@@ -299,13 +294,11 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   trim(position: Position): Promise<void> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('trim', arguments, 1);
     return runTimeSliced(async () => this.#run(this.#belowTail(position, trimEntry)));
   }
 
   /** Removes the entry at one position, and blocks the thread until that is done. See {@link trim}. */
   trimSync(position: Position): void {
-    if (hasSurplus(arguments, 1)) throw surplusError('trimSync', arguments, 1);
     this.#runSync(this.#belowTail(position, trimEntry));
   }
 
@@ -324,13 +317,11 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   trimPrefix(position: Position): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('trimPrefix', arguments, 1);
     return runTimeSliced(async () => this.#run(this.#trimPrefixProcedure(position)));
   }
 
   /** Removes every entry below a position, and blocks until that is done. See {@link trimPrefix}. */
   trimPrefixSync(position: Position): void {
-    if (hasOptions(arguments, 1)) throw surplusError('trimPrefixSync', arguments, 1);
     this.#runSync(this.#trimPrefixProcedure(position));
   }
 
@@ -385,7 +376,6 @@ export class SharedLog {
    * ```
    */
   stream(stream: StreamId, from?: Position): StreamCursor {
-    if (hasSurplus(arguments, 2)) throw surplusError('stream', arguments, 2);
     this.#openState.check();
     checkStreams([stream]);
     if (from !== undefined) checkPosition(from, 'from');
@@ -395,29 +385,15 @@ export class SharedLog {
       if (sharedStore !== undefined && upstream !== undefined) yield* upstream.sync();
       return yield* reader.sync();
     }
-    const run = <T>(procedure: Procedure<T>): Promise<T> => timeSliced(this.#run(procedure));
-    const runSync = <T>(procedure: Procedure<T>): T => this.#runSync(procedure);
     return {
       stream,
-      sync() {
-        return hasOptions(arguments, 0) ? rejectSurplus('sync', arguments, 0) : run(sync());
-      },
-      syncSync() {
-        if (hasOptions(arguments, 0)) throw surplusError('syncSync', arguments, 0);
-        return runSync(sync());
-      },
-      readnext() {
-        if (hasSurplus(arguments, 0)) return rejectSurplus('readnext', arguments, 0);
-        return run(reader.next());
-      },
-      readnextSync() {
-        if (hasSurplus(arguments, 0)) throw surplusError('readnextSync', arguments, 0);
-        return runSync(reader.next());
-      },
-      playSync(handler) {
-        if (hasSurplus(arguments, 1)) throw surplusError('playSync', arguments, 1);
+      sync: () => timeSliced(this.#run(sync())),
+      syncSync: () => this.#runSync(sync()),
+      readnext: () => timeSliced(this.#run(reader.next())),
+      readnextSync: () => this.#runSync(reader.next()),
+      playSync: (handler) => {
         if (typeof handler !== 'function') throw invalid('handler', handler, 'a function');
-        return runSync(reader.play(handler));
+        return this.#runSync(reader.play(handler));
       },
     };
   }
@@ -429,7 +405,6 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   projection(): Projection {
-    if (hasSurplus(arguments, 0)) throw surplusError('projection', arguments, 0);
     this.#openState.check();
     this.#link.client.refreshProjection();
     return structuredClone(this.#link.client.map.projection);

@@ -36,7 +36,6 @@ import {
   unitStats,
   withMemory,
 } from './stats/tango-stats.ts';
-import { hasOptions, hasSurplus, rejectSurplus, surplusError } from './surplus-arguments.ts';
 import type { TangoHandle, TangoParts } from './tango-handle.ts';
 
 /** The longest time that close() waits for operations in progress. */
@@ -162,7 +161,6 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   drop(name: string): Promise<boolean> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('drop', arguments, 1);
     return this.#views.drop(name);
   }
 
@@ -220,7 +218,6 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   sync(): Promise<number> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('sync', arguments, 0);
     return this.#views.sync();
   }
 
@@ -307,7 +304,6 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   checkpoint(): Promise<number> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('checkpoint', arguments, 0);
     return timeSliced(this.#views.checkpoint());
   }
 
@@ -331,7 +327,6 @@ export class Tango implements AsyncDisposable {
    * ```
    */
   forget(position: number): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('forget', arguments, 1);
     return timeSliced(this.#views.forget(position));
   }
 
@@ -345,7 +340,6 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   vacuum(): Promise<VacuumResult> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('vacuum', arguments, 0);
     return timeSliced(this.settled().then(() => this.#views.vacuum()));
   }
 
@@ -367,7 +361,6 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   flush(): Promise<void> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('flush', arguments, 0);
     const { client } = this.#parts.link;
     const flushed = this.#trackMultiStep(async () => {
       await this.settled();
@@ -400,7 +393,6 @@ export class Tango implements AsyncDisposable {
    * ```
    */
   backup(directory: string): Promise<number> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('backup', arguments, 1);
     return timeSliced(this.#backup(directory));
   }
 
@@ -523,7 +515,6 @@ export class Tango implements AsyncDisposable {
    * ```
    */
   stats(): TangoStats {
-    if (hasSurplus(arguments, 0)) throw surplusError('stats', arguments, 0);
     const { memory, link } = this.#parts;
     const { client } = link;
     const { sequencer } = memory;
@@ -569,7 +560,6 @@ export class Tango implements AsyncDisposable {
 
   /** Resolves to the statistics of each actor thread. In an attached thread, the array is empty. */
   actorStats(): Promise<readonly ActorThreadStats[]> {
-    if (hasSurplus(arguments, 0)) return rejectSurplus('actorStats', arguments, 0);
     return runTimeSliced(async () => (await this.#parts.system?.stats()) ?? []);
   }
 
@@ -588,7 +578,6 @@ export class Tango implements AsyncDisposable {
    * ```
    */
   kill(what: ServedBy): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('kill', arguments, 1);
     return runTimeSliced(async () => {
       this.#openState.check();
       const { system, thread } = hostOf(this.#parts, what);
@@ -607,7 +596,6 @@ export class Tango implements AsyncDisposable {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   stall(what: ServedBy, ms: number): Promise<void> {
-    if (hasOptions(arguments, 2)) return rejectSurplus('stall', arguments, 2);
     return runTimeSliced(async () => {
       checkInteger('ms', ms, 1, 60_000);
       this.#openState.check();

@@ -2,6 +2,7 @@
  * Describes the built-in object types to the code that handles all types alike: playback, `tango.objects()`,
  * metrics, the dashboard, export and import, and the store commands.
  */
+import { defineInspection, type PreviewOf } from '../runtime/objects/base/inspection.ts';
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
 import { mapLazily } from './base/state-slices.ts';
 import { TangoCounter } from './counter/tango-counter.ts';
@@ -23,6 +24,14 @@ import type { ReplicatedMap } from './map/replicated-map.ts';
 import { TangoLogMap } from './map/tango-log-map.ts';
 import { TangoMap } from './map/tango-map.ts';
 import { TangoSortedMap } from './map/tango-sorted-map.ts';
+import {
+  previewJobs,
+  previewLedgers,
+  previewMap,
+  previewNamespace,
+  previewSequence,
+  previewSet,
+} from './monitoring/previews.ts';
 import { namespaceLines } from './namespace/namespace-lines.ts';
 import { TangoNamespace } from './namespace/tango-namespace.ts';
 import { TangoQueue } from './queue/tango-queue.ts';
@@ -38,6 +47,8 @@ export interface TypeDescriptor<O> {
    * Undefined if the type is not a collection.
    */
   readonly countElements: ((object: O) => number) | undefined;
+  /** What `console.log` shows. Undefined if applications never see objects of the type. */
+  readonly preview: PreviewOf<O> | undefined;
   /** The line format for export and import. Undefined if objects of the type are never exported. */
   readonly lines: ViewLines<O> | undefined;
 }
@@ -68,6 +79,7 @@ const mapLines: ViewLines<AnyMap> = {
 export const BUILT_IN_TYPES: readonly TypeDescriptor<unknown>[] = [
   defineType<TangoRegister>({
     type: TangoRegister,
+    preview: (register) => ({ value: { value: register.get() } }),
     countElements: undefined,
     lines: {
       timeFields: [],
@@ -80,6 +92,7 @@ export const BUILT_IN_TYPES: readonly TypeDescriptor<unknown>[] = [
   }),
   defineType<TangoCounter>({
     type: TangoCounter,
+    preview: ({ value }) => ({ value: { value } }),
     countElements: undefined,
     lines: {
       timeFields: [],
@@ -87,15 +100,27 @@ export const BUILT_IN_TYPES: readonly TypeDescriptor<unknown>[] = [
       createImporter: (counter) => importOnce((value) => counter.add(value as number)),
     },
   }),
-  defineType<AnyMap>({ type: TangoMap, countElements: (map) => map.size, lines: mapLines }),
-  defineType<AnyMap>({ type: TangoSortedMap, countElements: (map) => map.size, lines: mapLines }),
+  defineType<AnyMap>({
+    type: TangoMap,
+    preview: previewMap,
+    countElements: (map) => map.size,
+    lines: mapLines,
+  }),
+  defineType<AnyMap>({
+    type: TangoSortedMap,
+    preview: previewMap,
+    countElements: (map) => map.size,
+    lines: mapLines,
+  }),
   defineType<AnyMap>({
     type: TangoLogMap,
+    preview: previewMap,
     countElements: (map) => map.size,
     lines: { ...mapLines, options: { values: 'log' } },
   }),
   defineType<TangoSet>({
     type: TangoSet,
+    preview: previewSet,
     countElements: (set) => set.size,
     lines: valueLines((set, value) =>
       rejectDuplicate(set.add(value), 'the set already has this value'),
@@ -103,32 +128,46 @@ export const BUILT_IN_TYPES: readonly TypeDescriptor<unknown>[] = [
   }),
   defineType<TangoList>({
     type: TangoList,
+    preview: previewSequence,
     countElements: (list) => list.length,
     lines: valueLines((list, value) => list.append(value)),
   }),
   defineType<TangoQueue>({
     type: TangoQueue,
+    preview: previewSequence,
     countElements: (queue) => queue.length,
     lines: valueLines((queue, value) => queue.push(value)),
   }),
   defineType<TangoJobs>({
     type: TangoJobs,
+    preview: previewJobs,
     countElements: (jobs) => jobs.totals().size,
     lines: jobLines,
   }),
   defineType<TangoLedgers>({
     type: TangoLedgers,
+    preview: previewLedgers,
     countElements: (ledgers) => ledgers[LEDGER_COUNT],
     lines: ledgerLines,
   }),
   defineType<TangoNamespace>({
     type: TangoNamespace,
+    preview: previewNamespace,
     countElements: (namespace) => namespace.nodeCount,
     lines: namespaceLines,
   }),
   // An export leaves locks out, because a lock belongs to a running thread.
-  defineType<LockTable>({ type: LockTable, countElements: undefined, lines: undefined }),
+  defineType<LockTable>({
+    type: LockTable,
+    preview: undefined,
+    countElements: undefined,
+    lines: undefined,
+  }),
 ];
+
+for (const { type, preview } of BUILT_IN_TYPES) {
+  if (preview !== undefined) defineInspection(type.prototype as { name: string }, preview);
+}
 
 /** The classes of the built-in types. With them, a thread can play objects that it has not opened. */
 export const BUILT_IN_CLASSES = BUILT_IN_TYPES.map(({ type }) => type);

@@ -2,39 +2,26 @@
 import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
-import { BUILT_IN_CLASSES } from './built-in-types.ts';
 import { type LockOptions, openLockWithOptions, TangoLock } from './lock/tango-lock.ts';
 import type { MapOptions } from './map/map-options.ts';
-import { ReplicatedMap } from './map/replicated-map.ts';
 import { TangoLogMap } from './map/tango-log-map.ts';
 import { TangoMap } from './map/tango-map.ts';
 
 /** Anything that can open objects: a Tango or a snapshot. */
 type ObjectOpener = Pick<ObjectsAt, 'object'>;
 
-/**
- * Calls `open`, and applies the options of a built-in class that does not read them itself. Maps validate
- * their own options, and the options of a custom class are its own concern.
- */
+/** Calls `open`, and applies the options of a lock, which cannot read them itself. Ignores unknown options. */
 export function openWithOptions<O>(
   type: ObjectType<O>,
   options: unknown,
   open: () => Promise<O>,
 ): Promise<O> {
-  const builtIn: unknown = type;
-  if (options === undefined || options === null) return open();
-  if (builtIn === TangoLock)
-    return openLockWithOptions(options, open as () => Promise<TangoLock>) as Promise<O>;
-  try {
-    if (
-      BUILT_IN_CLASSES.some((one) => one === builtIn) &&
-      !(type.prototype instanceof ReplicatedMap)
-    )
-      checkObjectOptions('this object', options);
-  } catch (error) {
-    return Promise.reject(error);
-  }
-  return open();
+  if ((type as unknown) !== TangoLock || options === undefined || options === null) return open();
+  const { permits, durability } = options as LockOptions;
+  return openLockWithOptions(
+    { permits, durability },
+    open as () => Promise<TangoLock>,
+  ) as Promise<O>;
 }
 
 /** Opens an object whose type accepts only the options that all objects have. */

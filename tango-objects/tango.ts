@@ -16,7 +16,6 @@ import type { Change, ChangesOptions } from '../runtime/objects/history/change-f
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
 import type { MigrateOptions } from '../runtime/options/call-options.ts';
 import type { OpenOptions } from '../runtime/options/open-options.ts';
-import { hasOptions, hasSurplus, rejectSurplus } from '../runtime/surplus-arguments.ts';
 import { Tango as RuntimeTango } from '../runtime/tango.ts';
 import type { TangoHandle, TangoParts } from '../runtime/tango-handle.ts';
 import { createMembers, type PoolMembers, stopMembers } from '../shared-memory/pool-members.ts';
@@ -163,7 +162,6 @@ export class Tango extends RuntimeTango {
    *   closed anyway.
    */
   override close(): Promise<void> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('close', arguments, 0);
     if (this.#closing === undefined && this.#pools.size === 0) return this.#closeLog();
     this.#closing ??= inRootContext(async () => {
       // Stop the jobs BEFORE the pools close. Otherwise a job that awaits a pool task would fail and lose
@@ -306,7 +304,6 @@ export class Tango extends RuntimeTango {
    * ```
    */
   rename(from: string, to: string): Promise<void> {
-    if (hasOptions(arguments, 2)) return rejectSurplus('rename', arguments, 2);
     if (this.world.transactions.isInBody) throw inTransactionError('tango.rename()');
     return timeSliced(this.world.hosted.rename(from, to));
   }
@@ -336,7 +333,6 @@ export class Tango extends RuntimeTango {
    * ```
    */
   upgrade(steps: readonly UpgradeStep[]): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('upgrade', arguments, 1);
     if (this.world.transactions.isInBody) throw inTransactionError('tango.upgrade()');
     return timeSliced(upgrade<Tango>(this, this.world.directory, steps));
   }
@@ -361,7 +357,6 @@ export class Tango extends RuntimeTango {
    * ```
    */
   objects(): Promise<ObjectInfo[]> {
-    if (hasSurplus(arguments, 0)) return rejectSurplus('objects', arguments, 0);
     return runTimeSliced(async () => {
       this.world.openState.check();
       await this.settled();
@@ -455,7 +450,6 @@ export class Tango extends RuntimeTango {
   }
 
   override async at(position: number): Promise<TangoSnapshot> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('at', arguments, 1);
     return new TangoSnapshot(await super.at(position));
   }
 }

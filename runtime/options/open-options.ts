@@ -3,7 +3,13 @@ import { availableParallelism } from 'node:os';
 import { REPLICAS_MAX } from '../../actors/config.ts';
 import { footprintMax, type LogSizes, nominalBytes } from '../../actors/log-memory.ts';
 import { ACTOR_THREADS_MAX, actorThreadsFor } from '../../actors/placement.ts';
-import { checkInteger, checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
+import {
+  checkInteger,
+  checkKeys,
+  checkNotBuiltIn,
+  checkSignal,
+  invalid,
+} from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { BACKPOINTERS_MAX, BACKPOINTERS_MIN } from '../../shared-memory/sequencer-layout.ts';
 import { fitsUnit, UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
@@ -204,6 +210,7 @@ const KEYS = (
 
 /** Validates the options and fills in defaults. Throws ERR_INVALID_ARGUMENT for an invalid option. */
 export function checkOpenOptions(options: OpenOptions): LogOptions {
+  checkNotBuiltIn('open', options);
   checkKeys('open', options, KEYS);
   checkSignal(options.signal);
   const { sequencer = true } = options;

@@ -6,12 +6,6 @@ import { checkStoredNumber } from '../../common/unknown-format.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
 import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import {
-  hasOptions,
-  hasSurplus,
-  rejectSurplus,
-  surplusError,
-} from '../../runtime/surplus-arguments.ts';
 
 /**
  * An integer that all threads share and add to. It starts at 0. Open it with {@link Tango.counter}.
@@ -55,13 +49,11 @@ export class TangoCounter extends ReplicatedObject<number> {
    *   unchanged.
    */
   add(n = 1): Promise<number> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('add', arguments, 1);
     return this.change<number>(n);
   }
 
   /** Adds `n`, blocks until the change is in the log, and returns the new value. See {@link add}. */
   addSync(n = 1): number {
-    if (hasOptions(arguments, 1)) throw surplusError('addSync', arguments, 1);
     return this.changeSync<number>(n);
   }
 
@@ -74,7 +66,6 @@ export class TangoCounter extends ReplicatedObject<number> {
    * @throws `ERR_INVALID_ARGUMENT` if `n` is not a safe integer.
    */
   increase(n = 1): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('increase', arguments, 1);
     return this.write(n);
   }
 
@@ -82,7 +73,6 @@ export class TangoCounter extends ReplicatedObject<number> {
    * Adds `n` without reading the counter, and blocks until the change is in the log. See {@link increase}.
    */
   increaseSync(n = 1): void {
-    if (hasOptions(arguments, 1)) throw surplusError('increaseSync', arguments, 1);
     this.writeSync(n);
   }
 
@@ -93,13 +83,11 @@ export class TangoCounter extends ReplicatedObject<number> {
    * @throws `ERR_INVALID_ARGUMENT` if the counter has reached `Number.MAX_SAFE_INTEGER`.
    */
   next(): Promise<number> {
-    if (hasSurplus(arguments, 0)) return rejectSurplus('next', arguments, 0);
     return this.add(1).then((sum) => sum - 1);
   }
 
   /** Adds 1, blocks until the change is in the log, and returns the previous value. See {@link next}. */
   nextSync(): number {
-    if (hasSurplus(arguments, 0)) throw surplusError('nextSync', arguments, 0);
     return this.addSync(1) - 1;
   }
 

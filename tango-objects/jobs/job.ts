@@ -2,12 +2,6 @@
 
 import { TangoError } from '../../common/tango-error.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
-import {
-  hasOptions,
-  hasSurplus,
-  rejectSurplus,
-  surplusError,
-} from '../../runtime/surplus-arguments.ts';
 import { mutableCopyOf } from '../base/stored-value.ts';
 import type { JobEntry } from './job-entry.ts';
 import { checkMs } from './job-options.ts';
@@ -79,7 +73,6 @@ export class Job<T = unknown> {
    *   transaction fails and has no effect.
    */
   finish(): Promise<void> {
-    if (hasSurplus(arguments, 0)) return rejectSurplus('finish', arguments, 0);
     return this.#end(() => 'finish');
   }
 
@@ -103,7 +96,6 @@ export class Job<T = unknown> {
    * ```
    */
   finishSync(): void {
-    if (hasSurplus(arguments, 0)) throw surplusError('finishSync', arguments, 0);
     this.#endSync('finish');
   }
 
@@ -123,13 +115,11 @@ export class Job<T = unknown> {
    * ```
    */
   retryIn(ms: number): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('retryIn', arguments, 1);
     return this.#end(() => postponement(ms));
   }
 
   /** Postpones the job as part of the enclosing transaction, or blocks outside one. See {@link retryIn}. */
   retryInSync(ms: number): void {
-    if (hasOptions(arguments, 1)) throw surplusError('retryInSync', arguments, 1);
     this.#endSync(postponement(ms));
   }
 
@@ -141,13 +131,11 @@ export class Job<T = unknown> {
    * @throws The errors of {@link finish}, if the attempt is already over.
    */
   fail(error: unknown): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('fail', arguments, 1);
     return this.#end(() => ({ error }));
   }
 
   /** Fails the job as part of the enclosing transaction, or blocks outside one. See {@link fail}. */
   failSync(error: unknown): void {
-    if (hasOptions(arguments, 1)) throw surplusError('failSync', arguments, 1);
     this.#endSync({ error });
   }
 
@@ -160,7 +148,6 @@ export class Job<T = unknown> {
    * @throws `ERR_INVALID_ARGUMENT` or `ERR_ENTRY_TOO_LARGE` if the value cannot be stored.
    */
   progress(value: unknown): Promise<boolean> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('progress', arguments, 1);
     if (this.#control.isInBody()) return Promise.resolve(this.progressSync(value));
     return timeSliced(this.#control.progress(value));
   }
@@ -170,7 +157,6 @@ export class Job<T = unknown> {
    * function that never awaits. Returns false if the attempt is over. See {@link progress}.
    */
   progressSync(value: unknown): boolean {
-    if (hasOptions(arguments, 1)) throw surplusError('progressSync', arguments, 1);
     return this.#control.progressSync(value);
   }
 

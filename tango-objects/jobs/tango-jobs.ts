@@ -33,12 +33,6 @@ import {
 } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import type { UntilOptions } from '../../runtime/options/call-options.ts';
-import {
-  hasOptions,
-  hasSurplus,
-  rejectSurplus,
-  surplusError,
-} from '../../runtime/surplus-arguments.ts';
 import { forReader } from '../base/stored-value.ts';
 import type { Job } from './job.ts';
 import { describeJobs } from './job-change.ts';
@@ -186,7 +180,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * ```
    */
   add(data: T, options: JobOptions = {}): Promise<string> {
-    if (hasSurplus(arguments, 2)) return rejectSurplus('add', arguments, 2);
     if (this.#binding.isInBody()) return Promise.resolve(this.addSync(data, options));
     return timeSliced(this.#add(data, options));
   }
@@ -196,7 +189,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * Elsewhere the call blocks until the job is in the log. See {@link add}.
    */
   addSync(data: T, options: JobOptions = {}): string {
-    if (hasSurplus(arguments, 2)) throw surplusError('addSync', arguments, 2);
     const operation = this.#submitOperation(data, options);
     this.writeSync(operation, [conflictKeyOfJob(operation[1])]);
     return operation[1];
@@ -210,7 +202,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
    */
   delete(key: string): Promise<boolean> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     if (this.#binding.isInBody()) return Promise.resolve(this.deleteSync(key));
     checkKey(key);
     return this.change([DELETE, key], [conflictKeyOfJob(key)]);
@@ -218,7 +209,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /** Removes a job and returns true if it existed. Blocks outside a transaction. See {@link delete}. */
   deleteSync(key: string): boolean {
-    if (hasSurplus(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     checkKey(key);
     // The result also depends on whether a finished job has expired.
     if (this.#binding.isInBody()) this.ready(EXPIRY_CONFLICT_KEY);
@@ -234,7 +224,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * @throws `ERR_INVALID_ARGUMENT`, synchronously, if the key is not a string of 1 to 1,024 characters.
    */
   runNow(key: string): Promise<boolean> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('runNow', arguments, 1);
     if (this.#binding.isInBody()) return Promise.resolve(this.runNowSync(key));
     checkKey(key);
     return this.change([RUN_NOW, key, Date.now()], [conflictKeyOfJob(key)]);
@@ -242,7 +231,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /** Makes a waiting or failed job due now. Blocks outside a transaction. See {@link runNow}. */
   runNowSync(key: string): boolean {
-    if (hasOptions(arguments, 1)) throw surplusError('runNowSync', arguments, 1);
     checkKey(key);
     // The result depends on takes, which do not name their job.
     if (this.#binding.isInBody()) this.ready();
@@ -256,7 +244,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * @throws `ERR_INVALID_ARGUMENT` if the key is not a string of 1 to 1,024 characters.
    */
   get(key: string): JobStatus | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('get', arguments, 1);
     checkKey(key);
     this.ready();
     const job = this.#table.get(key);
@@ -307,13 +294,11 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * ```
    */
   limit(limit: JobLimit): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('limit', arguments, 1);
     return this.write(limitOperation(checkLimit(limit)), [TAKE_CONFLICT_KEY]);
   }
 
   /** Replaces the limits of the whole queue. Blocks outside a transaction. See {@link limit}. */
   limitSync(limit: JobLimit): void {
-    if (hasOptions(arguments, 1)) throw surplusError('limitSync', arguments, 1);
     this.writeSync(limitOperation(checkLimit(limit)), [TAKE_CONFLICT_KEY]);
   }
 
@@ -326,25 +311,21 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /** Stops all threads from taking jobs until {@link resume}, even after a restart. Running jobs continue. */
   pause(): Promise<void> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('pause', arguments, 0);
     return this.write([SET_PAUSED, true], [TAKE_CONFLICT_KEY]);
   }
 
   /** Pauses the queue. Blocks outside a transaction. See {@link pause}. */
   pauseSync(): void {
-    if (hasOptions(arguments, 0)) throw surplusError('pauseSync', arguments, 0);
     this.writeSync([SET_PAUSED, true], [TAKE_CONFLICT_KEY]);
   }
 
   /** Ends a {@link pause}. It does not undo {@link drain}. */
   resume(): Promise<void> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('resume', arguments, 0);
     return this.write([SET_PAUSED, false], [TAKE_CONFLICT_KEY]);
   }
 
   /** Ends a pause. Blocks outside a transaction. See {@link resume}. */
   resumeSync(): void {
-    if (hasOptions(arguments, 0)) throw surplusError('resumeSync', arguments, 0);
     this.writeSync([SET_PAUSED, false], [TAKE_CONFLICT_KEY]);
   }
 
@@ -363,7 +344,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
    * @throws `ERR_INVALID_ARGUMENT` if `state` is not one of the four states.
    */
   list(state: JobStatus['state']): JobInfo<T>[] {
-    if (hasSurplus(arguments, 1)) throw surplusError('list', arguments, 1);
     if (!STATES.includes(state)) throw invalid('state', state, STATES.join(' or '));
     return Array.from(this.iterate(state));
   }
@@ -378,7 +358,6 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
 
   /** Returns the number of jobs in each state, and how far the workers are behind. */
   stats(): JobStats {
-    if (hasSurplus(arguments, 0)) throw surplusError('stats', arguments, 0);
     this.ready();
     const { waiting, running, failed } = this.#table;
     const lateMs = Math.max(0, Date.now() - this.#table.firstDue());

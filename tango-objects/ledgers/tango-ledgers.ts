@@ -31,13 +31,8 @@ import {
 } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isSameLocation } from '../../runtime/objects/records/log-reference.ts';
-import {
-  hasOptions,
-  hasSurplus,
-  rejectSurplus,
-  surplusError,
-} from '../../runtime/surplus-arguments.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
+import { checkNoRange } from '../base/unsupported-range.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { mapCursor } from '../map/versioned-entries.ts';
@@ -153,7 +148,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * only with `create` and `delete`.
    */
   list(): number[] {
-    if (hasSurplus(arguments, 0)) throw surplusError('list', arguments, 0);
+    checkNoRange('list', arguments);
     this.ready(LIST_KEY);
     return Array.from(this.#snapshotLedgers(), ([ledger]) => ledger);
   }
@@ -172,13 +167,11 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Returns the number of the ledger's last entry, or -1 if the ledger is empty. */
   last(ledger: number): number {
-    if (hasSurplus(arguments, 1)) throw surplusError('last', arguments, 1);
     return this.#getLedger(ledger).entries.length - 1;
   }
 
   /** Returns true if the ledger is sealed. */
   isSealed(ledger: number): boolean {
-    if (hasSurplus(arguments, 1)) throw surplusError('isSealed', arguments, 1);
     return this.#getLedger(ledger).writer === undefined;
   }
 
@@ -191,7 +184,6 @@ export class TangoLedgers extends SlicedObject<Operation> {
    *   `from`.
    */
   read(ledger: number, from = 0, to = this.last(ledger) + 1): Uint8Array[] {
-    if (hasSurplus(arguments, 3)) throw surplusError('read', arguments, 3);
     checkInteger('from', from, 0, ENTRIES_MAX);
     checkInteger('to', to, from, ENTRIES_MAX);
     // Validate the ledger even if the range is empty.
@@ -226,13 +218,11 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Creates a ledger with this thread as its writer, and resolves to its number. Numbers start at 0. */
   create(): Promise<number> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('create', arguments, 0);
     return this.change<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
   /** Creates a ledger, blocks until that is in the log, and returns its number. See {@link create}. */
   createSync(): number {
-    if (hasOptions(arguments, 0)) throw surplusError('createSync', arguments, 0);
     return this.changeSync<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
@@ -243,14 +233,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * @throws `ERR_INVALID_ARGUMENT` if `bytes` is not a `Uint8Array`.
    */
   append(ledger: number, bytes: Uint8Array): Promise<number> {
-    if (hasOptions(arguments, 2)) return rejectSurplus('append', arguments, 2);
     const appended = this.change<EntryNumber>([APPEND, ledger, this.writer, bytes], [ledger]);
     return appended.then((entry) => this.#entryOrThrow(ledger, entry));
   }
 
   /** Appends an entry, blocks until it is in the log, and returns its number. See {@link append}. */
   appendSync(ledger: number, bytes: Uint8Array): number {
-    if (hasOptions(arguments, 2)) throw surplusError('appendSync', arguments, 2);
     const operation = [APPEND, ledger, this.writer, bytes] as const;
     return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>(operation, [ledger]));
   }
@@ -260,7 +248,6 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * the same result. Resolves to the number of the last entry, or -1 if the ledger is empty.
    */
   seal(ledger: number): Promise<number> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('seal', arguments, 1);
     return this.change<EntryNumber>([SEAL, ledger], [ledger]).then((last) =>
       this.#entryOrThrow(ledger, last),
     );
@@ -268,7 +255,6 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Seals a ledger, blocks until that is in the log, and returns its last entry number. See {@link seal}. */
   sealSync(ledger: number): number {
-    if (hasOptions(arguments, 1)) throw surplusError('sealSync', arguments, 1);
     return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
   }
 
@@ -277,13 +263,11 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * concurrent call deleted it first.
    */
   delete(ledger: number): Promise<boolean> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     return this.change<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
   /** Deletes a ledger and blocks until the change is in the log. See {@link delete}. */
   deleteSync(ledger: number): boolean {
-    if (hasSurplus(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 

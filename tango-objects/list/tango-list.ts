@@ -16,7 +16,6 @@ import {
   overwriteGrowth,
 } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import { hasSurplus, rejectSurplus, surplusError } from '../../runtime/surplus-arguments.ts';
 import type { ListChange } from '../base/change-types.ts';
 import { matcherFor, roundTrip } from '../base/same-value.ts';
 import { frozenState, mapLazily, stateRestorer } from '../base/state-slices.ts';
@@ -27,6 +26,7 @@ import {
   type Stored,
   toStored,
 } from '../base/stored-value.ts';
+import { checkNoRange, rejectRange } from '../base/unsupported-range.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { LazyIterator, END as NO_MORE } from '../collections/lazy-iterator.ts';
 
@@ -120,7 +120,6 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is not an integer.
    */
   at(index: number): T | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('at', arguments, 1);
     checkAnyInteger('index', index);
     this.#readElement(index);
     const from = index < 0 ? this.#elements.length + index : index;
@@ -141,7 +140,6 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `start` or `end` is not an integer.
    */
   slice(start = 0, end?: number): T[] {
-    if (hasSurplus(arguments, 2)) throw surplusError('slice', arguments, 2);
     checkAnyInteger('start', start);
     if (end !== undefined) checkAnyInteger('end', end);
     this.#readSlice(start, end);
@@ -151,16 +149,19 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
       .map(forReader);
   }
 
+  /** @internal Lets the method be a callback whose second argument is not a number. */
+  indexOf(value: T): number;
   /**
    * Returns the index of the first element that equals `value`, or -1 if there is none. Values are compared
    * by content, as by `util.isDeepStrictEqual`, except that the elements 0 and -0 are equal. O(n).
    *
    * @param fromIndex The index at which the search starts. A negative index counts from the end.
    */
+  indexOf(value: T, fromIndex?: number): number;
   indexOf(value: T, fromIndex?: number): number {
     // A call such as `values.map(list.indexOf, list)` passes three arguments, and means no `fromIndex`.
-    const start = arguments.length > 2 ? 0 : (fromIndex ?? 0);
-    checkAnyInteger('fromIndex', start);
+    const hasStart = arguments.length === 2 && typeof fromIndex === 'number';
+    const start = hasStart ? Math.trunc(fromIndex) || 0 : 0;
     const normalized = roundTrip(value);
     this.ready();
     if (normalized === undefined && value !== undefined) return -1;
@@ -175,27 +176,30 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     return -1;
   }
 
+  /** @internal Lets the method be a callback whose second argument is not a number. */
+  includes(value: T): boolean;
   /** Returns true if an element has the same content as `value`. See {@link indexOf}. */
+  includes(value: T, fromIndex?: number): boolean;
   includes(value: T, fromIndex?: number): boolean {
     return this.indexOf(value, arguments.length > 2 ? 0 : fromIndex) >= 0;
   }
 
   /** Returns all elements in a new array. It takes O(n) time, during which the thread is blocked. */
   toArray(): T[] {
-    if (hasSurplus(arguments, 0)) throw surplusError('toArray', arguments, 0);
+    checkNoRange('toArray', arguments);
     this.ready();
     return this.#elements.slice().map(forReader);
   }
 
   /** Iterates over the elements as they are at this call. Later changes do not affect the iterator. */
   values(): IterableIterator<T> {
-    if (hasSurplus(arguments, 0)) throw surplusError('values', arguments, 0);
+    checkNoRange('values', arguments);
     return this.#iterator((value) => value);
   }
 
   /** Iterates over `[index, element]` pairs as they are at this call. See {@link values}. */
   entries(): IterableIterator<[number, T]> {
-    if (hasSurplus(arguments, 0)) throw surplusError('entries', arguments, 0);
+    checkNoRange('entries', arguments);
     return this.#iterator((value, index) => [index, value]);
   }
 
@@ -248,13 +252,11 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    *   the change is applied. The list is then unchanged.
    */
   insert(index: number, value: T): Promise<void> {
-    if (hasSurplus(arguments, 2)) return rejectSurplus('insert', arguments, 2);
     return this.#changeAtAsync<void>([INSERT, index, value], []);
   }
 
   /** Inserts a value and blocks until the change is in the log. See {@link insert}. */
   insertSync(index: number, value: T): void {
-    if (hasSurplus(arguments, 2)) throw surplusError('insertSync', arguments, 2);
     this.#changeAtSync<void>([INSERT, index, value], []);
   }
 
@@ -264,13 +266,11 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
    */
   set(index: number, value: T): Promise<void> {
-    if (hasSurplus(arguments, 2)) return rejectSurplus('set', arguments, 2);
     return this.#changeAtAsync<void>([SET, index, value], [index]);
   }
 
   /** Replaces an element and blocks until the change is in the log. See {@link set}. */
   setSync(index: number, value: T): void {
-    if (hasSurplus(arguments, 2)) throw surplusError('setSync', arguments, 2);
     this.#changeAtSync<void>([SET, index, value], [index]);
   }
 
@@ -280,27 +280,22 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
    */
   delete(index: number): Promise<T> {
-    if (hasSurplus(arguments, 1) || hasCount(arguments))
-      return rejectSurplus('delete', arguments, 1);
     return this.#changeAtAsync<T>([DELETE, index], []);
   }
 
   /** Removes an element, blocks until the change is in the log, and returns it. See {@link delete}. */
   deleteSync(index: number): T {
-    if (hasSurplus(arguments, 1) || hasCount(arguments))
-      throw surplusError('deleteSync', arguments, 1);
     return this.#changeAtSync<T>([DELETE, index], []);
   }
 
   /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
-    if (hasSurplus(arguments, 0)) return rejectSurplus('clear', arguments, 0);
-    return this.write([CLEAR]);
+    return rejectRange('clear', arguments) ?? this.write([CLEAR]);
   }
 
   /** Removes all elements and blocks until the change is in the log. */
   clearSync(): void {
-    if (hasSurplus(arguments, 0)) throw surplusError('clearSync', arguments, 0);
+    checkNoRange('clearSync', arguments);
     this.writeSync([CLEAR]);
   }
 
@@ -466,9 +461,4 @@ function clampIndex(index: number, length: number): number {
 /** Accepts every safe integer, including negative integers. */
 function checkAnyInteger(name: string, value: unknown): void {
   checkInteger(name, value, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
-}
-
-/** Returns true for `delete(index, count)`, which hasSurplus() would mistake for an element and its index. */
-function hasCount(args: IArguments): boolean {
-  return args.length === 2 && typeof args[1] === 'number';
 }

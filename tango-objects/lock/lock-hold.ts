@@ -3,7 +3,6 @@
 import { TangoError } from '../../common/tango-error.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { SessionHold } from '../../runtime/objects/sessions/own-session.ts';
-import { hasOptions, rejectSurplus, surplusError } from '../../runtime/surplus-arguments.ts';
 
 /** Describes a thread that holds a lock. See {@link TangoLock.holder}. */
 export interface LockHolder {
@@ -75,7 +74,6 @@ export class LockHold implements AsyncDisposable {
    *   background.
    */
   release(): Promise<boolean> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('release', arguments, 0);
     // In a transaction, release synchronously, so that an error fails the transaction function.
     if (this.#lock.isInBody()) return timeSliced(Promise.resolve(this.#lock.releaseSync()));
     const released = this.#lock.release().then((wasHeld) => wasHeld && this.#session.isLive);
@@ -86,7 +84,6 @@ export class LockHold implements AsyncDisposable {
 
   /** Releases the lock and blocks until the change is in the log. Returns true if it was still held. */
   releaseSync(): boolean {
-    if (hasOptions(arguments, 0)) throw surplusError('releaseSync', arguments, 0);
     // Keep the session hold in a transaction, which may still abort.
     if (this.#lock.isInBody()) return this.#lock.releaseSync();
     try {

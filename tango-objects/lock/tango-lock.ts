@@ -3,11 +3,11 @@
 import { asSignal, checkInteger, checkKeys } from '../../common/arguments.ts';
 import { checkDurability, type ObjectOptions } from '../../runtime/log/durability.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
+import { defineInspection } from '../../runtime/objects/base/inspection.ts';
 import {
   inTransactionError,
   type ObjectBinding,
 } from '../../runtime/objects/base/object-binding.ts';
-import { hasSurplus, rejectSurplus, surplusError } from '../../runtime/surplus-arguments.ts';
 import type { LockHold, LockHolder } from './lock-hold.ts';
 import { describeOperation, type LockSettings, LockTable } from './lock-table.ts';
 
@@ -131,7 +131,6 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquire(): Promise<LockHold | undefined> {
-    if (hasSurplus(arguments, 0)) return rejectSurplus('tryAcquire', arguments, 0);
     return this.#locks.tryAcquire(this.name, this.#settings);
   }
 
@@ -146,10 +145,11 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquireSync(): LockHold | undefined {
-    if (hasSurplus(arguments, 0)) throw surplusError('tryAcquireSync', arguments, 0);
     return this.#locks.tryAcquireSync(this.name, this.#settings);
   }
 }
+
+defineInspection(TangoLock.prototype, ({ holders, waiting }) => ({ value: { holders, waiting } }));
 
 /** Validates the options, then calls `open` and returns a handle on the lock that uses the options. */
 export async function openLockWithOptions(

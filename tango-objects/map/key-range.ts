@@ -109,7 +109,7 @@ export type KeyRange = RangeOptions<unknown>;
 export const FULL_RANGE: KeyRange = {};
 
 const BOUNDS = ['gte', 'gt', 'lte', 'lt'] as const;
-const RANGE_OPTIONS = [...BOUNDS, 'prefix', 'reverse', 'offset', 'limit', 'index'];
+export const RANGE_OPTIONS = [...BOUNDS, 'prefix', 'reverse', 'offset', 'limit', 'index'];
 
 /** Validates range options and returns a copy without undefined properties. Throws ERR_INVALID_ARGUMENT. */
 export function checkRange(what: string, options: KeyRange = FULL_RANGE): KeyRange {

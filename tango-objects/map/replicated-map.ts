@@ -7,20 +7,16 @@
  */
 
 import { types } from 'node:util';
-import { checkFunction, invalid } from '../../common/arguments.ts';
+import { checkFunction, invalid, show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { Durability } from '../../runtime/log/durability.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import {
-  hasOptions,
-  hasSurplus,
-  rejectSurplus,
-  surplusError,
-} from '../../runtime/surplus-arguments.ts';
+import { isDeepEqual } from '../base/same-value.ts';
 import { freezeOrCopy, mutableCopyOf } from '../base/stored-value.ts';
+import { checkNoRange, optionNamesIn } from '../base/unsupported-range.ts';
 import { normalizeKey } from '../collections/key-order.ts';
 import { closable, END, LazyIterator } from '../collections/lazy-iterator.ts';
 import { isEach } from './index-values.ts';
@@ -30,6 +26,7 @@ import {
   type IndexValueOptions,
   type KeyIterator,
   type KeyRange,
+  RANGE_OPTIONS,
   type RangeIterator,
   selectsValue,
 } from './key-range.ts';
@@ -98,7 +95,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * values that are equal but not identical (`!==`), because values are decoded on demand.
    */
   get(key: K): V | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('get', arguments, 1);
     const normalized = this.keyOf(key);
     this.ready(normalized);
     if (this.expiry?.expireIfDue(normalized)) return undefined;
@@ -112,7 +108,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @throws `ERR_INVALID_ARGUMENT` if `keys` is not an array or another iterable object.
    */
   getMany(keys: Iterable<K>): (V | undefined)[] {
-    if (hasSurplus(arguments, 1)) throw surplusError('getMany', arguments, 1);
     if (typeof keys !== 'object' || typeof keys?.[Symbol.iterator] !== 'function') {
       throw invalid('keys', keys, 'an array or another collection');
     }
@@ -121,7 +116,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Returns true if the key exists and its deadline has not passed, even if its value is `undefined`. */
   has(key: K): boolean {
-    if (hasSurplus(arguments, 1)) throw surplusError('has', arguments, 1);
     const normalized = this.keyOf(key);
     this.ready(normalized);
     return !this.expiry?.expireIfDue(normalized) && this.stored.has(normalized);
@@ -133,7 +127,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * `Number.MAX_SAFE_INTEGER`, which `setIfVersion` rejects.
    */
   versionOf(key: K): number | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('versionOf', arguments, 1);
     const normalized = this.keyOf(key);
     this.ready(normalized);
     return this.expiry?.expireIfDue(normalized) ? undefined : this.stored.version(normalized);
@@ -144,7 +137,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * key is absent or has no deadline.
    */
   expiresAt(key: K): number | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('expiresAt', arguments, 1);
     const normalized = this.keyOf(key);
     this.ready(normalized);
     const deadline = this.expiry?.expireIfDue(normalized)
@@ -175,7 +167,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * ```
    */
   find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
-    if (hasSurplus(arguments, 2)) throw surplusError('find', arguments, 2);
     const found = this.#find(index, value, (key): [K, StoredValue] => [key, this.stored.get(key)]);
     return found.map(([key, stored]) => [freezeOrCopy(key), this.read(stored)]);
   }
@@ -201,7 +192,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * ```
    */
   range<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): RangeIterator<K, V> {
-    if (hasSurplus(arguments, 1)) throw surplusError('range', arguments, 1);
     const range = checkRange('range', options);
     const copies = this.#eachIndexes.includes(range.index) ? new WeakMap<object, V>() : undefined;
     return this.#range(range, (entry) => this.#pairOf(entry, copies));
@@ -215,7 +205,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link range}.
    */
   count<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): number {
-    if (hasSurplus(arguments, 1)) throw surplusError('count', arguments, 1);
     const range = checkRange('count', options);
     this.ready();
     const { remaining } = this.#rangeCursor(range, false);
@@ -228,8 +217,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * keeps that state of the map in memory.
    */
   entries(): IterableIterator<[K, V]> {
-    if (hasSurplus(arguments, 0))
-      throw surplusError('entries', arguments, 0, 'use range() to select entries');
+    checkNoRange('entries', arguments);
     this.ready();
     return this.#iterate((entry) => this.#pairOf(entry));
   }
@@ -247,29 +235,30 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * console.log([...packages.keys({ index: 'file', prefix: '/bin/' })]); // [ 'bash' ]
    * ```
    */
-  keys<N extends string>(options: IndexRangeOptions<IndexName<I, N>>): KeyIterator<K>;
+  keys<N extends string, R extends KeyIterator<K> = KeyIterator<K>>(
+    options: IndexRangeOptions<IndexName<I, N>>,
+  ): R;
   /**
    * Iterates over the keys of the entries that {@link find} returns. No value is decoded.
    *
    * @throws `ERR_INVALID_ARGUMENT` in the same cases as {@link find}.
    */
-  keys<N extends string>(options: IndexValueOptions<IndexName<I, N>>): IterableIterator<K>;
+  keys<N extends string>(options?: IndexValueOptions<IndexName<I, N>>): IterableIterator<K>;
+  // TypeScript erases type parameters when it compares overloads, so `R` lets a plain `keys()` override this
+  // method or stand in for it. `keys.call(map)` uses the last overload, whose options are therefore optional.
   keys(options?: KeyRange | IndexValueOptions): IterableIterator<K> {
-    if (hasSurplus(arguments, 1)) throw surplusError('keys', arguments, 1);
     if (selectsValue(options))
       return this.#find(options.index, options.equals, freezeOrCopy).values();
     const keyOf = ({ key }: Cursor<K, StoredValue>): K => freezeOrCopy(key);
-    // Empty options select all keys. A sorted map still returns an iterator that can seek.
-    if (hasSurplus(arguments, 0) || (isRanked(this.stored) && options?.constructor === Object))
-      return this.#range(checkRange('keys', options), keyOf);
+    if (this.#selectsRange(arguments)) return this.#range(checkRange('keys', options), keyOf);
+    checkNoRange('keys', arguments);
     this.ready();
     return closable(this.#iterate(keyOf));
   }
 
   /** Iterates over the values as they are at this call. See {@link entries}. */
   values(): IterableIterator<V> {
-    if (hasSurplus(arguments, 0))
-      throw surplusError('values', arguments, 0, 'use range() to select entries');
+    checkNoRange('values', arguments);
     this.ready();
     return closable(this.#iterate(({ value }) => this.read(value)));
   }
@@ -317,14 +306,12 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Deletes a key. Resolves to true if the key existed. */
   delete(key: K): Promise<boolean> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     const normalized = this.keyOf(key);
     return this.promised(() => this.#changeIf([DELETE, normalized]));
   }
 
   /** Deletes a key and blocks until the change is in the log. Returns true if the key existed. */
   deleteSync(key: K): boolean {
-    if (hasSurplus(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     return this.#changeIfSync([DELETE, this.keyOf(key)]);
   }
 
@@ -413,7 +400,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @throws `ERR_INVALID_ARGUMENT` unless `ttlMs` is a finite number above 0.
    */
   touch(key: K, ttlMs: number): Promise<boolean> {
-    if (hasOptions(arguments, 2)) return rejectSurplus('touch', arguments, 2);
     const normalized = this.keyOf(key);
     return this.promised(() =>
       this.#changeIf([TOUCH, normalized, this.#deadlineIn(checkTtl(ttlMs))]),
@@ -422,7 +408,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Gives an entry a new deadline, and blocks for the result. See {@link touch}. */
   touchSync(key: K, ttlMs: number): boolean {
-    if (hasOptions(arguments, 2)) throw surplusError('touchSync', arguments, 2);
     return this.#changeIfSync([TOUCH, this.keyOf(key), this.#deadlineIn(checkTtl(ttlMs))]);
   }
 
@@ -433,6 +418,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @param fn Receives its own copy of the current value, which it may modify and return, or `undefined` if
    *   the key is absent. It must be synchronous, and it runs again after a conflict.
    * @param options `ttlMs` applies only to a new key. An existing key keeps its deadline.
+   * @throws `ERR_INVALID_ARGUMENT` if `fn` modifies its copy and returns `undefined`. Nothing changes.
    * @throws `ERR_CONFLICT` and the other errors of {@link Tango.transact}.
    * @example
    * ```js
@@ -486,8 +472,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Builds the operation for clear(). Rejects a range, because ignoring it would delete every key. */
   protected clearing(range: unknown): Operation<K> {
-    if (range === undefined) return [CLEAR];
-    throw invalid('options', range, 'undefined: only a sorted map can clear a range');
+    checkNoRange('clear', [{ ...(range as object) }]);
+    return [CLEAR];
   }
 
   /**
@@ -501,6 +487,15 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
       if (this.#binding.isInBody()) throw error;
       return timeSliced(Promise.reject(error));
     }
+  }
+
+  /** Whether keys() has received a range that this map supports, as opposed to a surplus argument. */
+  #selectsRange(args: IArguments): boolean {
+    const names = optionNamesIn(args);
+    if (!isRanked(this.stored)) return names.includes('index') && typeof args[0].index === 'string';
+    // Empty options select all keys, with an iterator that can seek.
+    if (names.length === 0) return args.length < 3 && args[0]?.constructor === Object;
+    return names.some((name) => RANGE_OPTIONS.includes(name));
   }
 
   #skipIfDue(key: K, scan: ExpiryScan<K>): boolean {
@@ -624,13 +619,27 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     if (this.expiry !== undefined && (before !== undefined || this.has(key))) {
       deadline = this.stored.deadline(this.keyOf(key));
     }
-    const value = fn(this.valueCodec === undefined ? mutableCopyOf(before) : before);
+    const copy = this.valueCodec === undefined ? mutableCopyOf(before) : before;
+    // Read BEFORE `fn` runs, because it may change the key.
+    const stored = this.valueCodec && this.stored.get(this.keyOf(key));
+    const value = fn(copy);
+    if (value === undefined && typeof copy === 'object') {
+      const original = this.valueCodec === undefined ? before : this.read(stored);
+      if (!isDeepEqual(copy, original)) throw missingReturnError(this.name, key);
+    }
     if (typeof value === 'object' && types.isPromise(value))
       throw asyncUpdateError(this.name, value);
     if (deadline === NEVER) this.setSync(key, value);
     else this.setUntilSync(key, value, deadline);
     return value;
   }
+}
+
+function missingReturnError(map: string, key: unknown): TangoError {
+  const text =
+    'the function passed to update() modified the value but returned nothing: ' +
+    `map=${map}, key=${show(key)}; return the new value`;
+  return new TangoError('ERR_INVALID_ARGUMENT', text);
 }
 
 /** Returns the error for an update function that returned `result`. A later rejection becomes its cause. */

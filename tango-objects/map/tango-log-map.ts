@@ -8,7 +8,7 @@ import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isSameLocation } from '../../runtime/objects/records/log-reference.ts';
-import { hasSurplus, surplusError } from '../../runtime/surplus-arguments.ts';
+import { checkNoRange } from '../base/unsupported-range.ts';
 import { closable } from '../collections/lazy-iterator.ts';
 import type { KeyIndexes } from './key-indexes.ts';
 import { LocationEntries, type ValueLocation } from './location-entries.ts';
@@ -56,7 +56,6 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    * while it reads the value from the log, and the caller gets its own copy.
    */
   override get(key: K): V | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('get', arguments, 1);
     const normalized = this.keyOf(key);
     const place = () =>
       this.expiry?.expireIfDue(normalized) ? undefined : this.#locations.get(normalized)?.at;
@@ -71,7 +70,6 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    * @throws `ERR_INVALID_ARGUMENT` if there is no such index, or the index function failed for an entry.
    */
   override find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
-    if (hasSurplus(arguments, 2)) throw surplusError('find', arguments, 2);
     return retryIfTrimmed(() => super.find(index, value));
   }
 
@@ -82,8 +80,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    * @throws `ERR_TRIMMED` if a value was overwritten or deleted, and trimmed before the iterator reached it.
    */
   override entries(): IterableIterator<[K, V]> {
-    if (hasSurplus(arguments, 0))
-      throw surplusError('entries', arguments, 0, 'use range() to select entries');
+    checkNoRange('entries', arguments);
     return closable(super.entries());
   }
 

@@ -1,12 +1,12 @@
 /** A map that is sorted by key, stored in a B+ tree, or in a table if it is large. */
 
-import { invalid } from '../../common/arguments.ts';
+import { checkNotBuiltIn, invalid } from '../../common/arguments.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { DUE_OPERATIONS, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
-import { hasSurplus, surplusError } from '../../runtime/surplus-arguments.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
+import { checkNoRange } from '../base/unsupported-range.ts';
 import {
   canonicalKey,
   compareKeys,
@@ -98,7 +98,6 @@ export class TangoSortedMap<
   override range<N extends string>(
     options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
   ): RangeIterator<K, V> {
-    if (hasSurplus(arguments, 1)) throw surplusError('range', arguments, 1);
     return super.range(options as IndexRangeOptions);
   }
 
@@ -109,11 +108,13 @@ export class TangoSortedMap<
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid.
    */
-  override keys<N extends string>(
+  override keys<N extends string, R extends KeyIterator<K> = KeyIterator<K>>(
     options: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
-  ): KeyIterator<K>;
+  ): R;
   /** Iterates over the keys of the entries that {@link find} returns. No value is decoded. */
-  override keys<N extends string>(options: IndexValueOptions<IndexName<I, N>>): IterableIterator<K>;
+  override keys<N extends string>(
+    options?: IndexValueOptions<IndexName<I, N>>,
+  ): IterableIterator<K>;
   override keys(...options: unknown[]): IterableIterator<K> {
     return super.keys(...(options as []));
   }
@@ -127,7 +128,6 @@ export class TangoSortedMap<
   override count<N extends string>(
     options?: RangeOptions<K> | IndexRangeOptions<IndexName<I, N>>,
   ): number {
-    if (hasSurplus(arguments, 1)) throw surplusError('count', arguments, 1);
     return super.count(options as IndexRangeOptions);
   }
 
@@ -136,7 +136,6 @@ export class TangoSortedMap<
    * deadline count until they are deleted.
    */
   rank(key: K): number | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('rank', arguments, 1);
     const normalized = normalizeKey(key);
     // Depend on the whole map: a change does not record whether its key is new, or where it sorts.
     this.ready();
@@ -168,29 +167,25 @@ export class TangoSortedMap<
 
   /** Returns the entry with the lowest key, or `undefined` if the map is empty. */
   first(): [K, V] | undefined {
-    if (hasSurplus(arguments, 0))
-      throw surplusError('first', arguments, 0, 'use range() to select entries');
+    checkNoRange('first', arguments);
     this.ready();
     return this.#firstOf(FULL_RANGE);
   }
 
   /** Returns the entry with the highest key, or `undefined` if the map is empty. */
   last(): [K, V] | undefined {
-    if (hasSurplus(arguments, 0))
-      throw surplusError('last', arguments, 0, 'use range() to select entries');
+    checkNoRange('last', arguments);
     this.ready();
     return this.#firstOf({ reverse: true });
   }
 
   /** Returns the entry with the highest key that is at most `key`, or `undefined` if there is none. */
   floor(key: K): [K, V] | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('floor', arguments, 1);
     return this.#nearest(normalizeKey(key), true);
   }
 
   /** Returns the entry with the lowest key that is at least `key`, or `undefined` if there is none. */
   ceiling(key: K): [K, V] | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('ceiling', arguments, 1);
     return this.#nearest(normalizeKey(key), false);
   }
 
@@ -199,6 +194,7 @@ export class TangoSortedMap<
   }
 
   protected override clearing(options: KeyRange | undefined): Operation<K> {
+    checkNotBuiltIn('clear', options);
     const range = checkRange('clear', options);
     if (range.index !== undefined) {
       throw invalid('index', range.index, 'undefined for clear: other threads may lack the index');

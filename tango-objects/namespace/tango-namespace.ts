@@ -21,12 +21,6 @@ import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import { ANY_GENERATION, type SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
-import {
-  hasOptions,
-  hasSurplus,
-  rejectSurplus,
-  surplusError,
-} from '../../runtime/surplus-arguments.ts';
 import { EndedSessions } from '../base/ended-sessions.ts';
 import type { PlayUntil } from '../base/playback-waiters.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
@@ -168,7 +162,6 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_NO_NODE` if the node does not exist.
    */
   get(path: string): NodeState<T> {
-    if (hasSurplus(arguments, 1)) throw surplusError('get', arguments, 1);
     const stat = this.exists(path);
     if (stat === undefined) throw new NodeRejection('ERR_NO_NODE', path).error(this.name);
     return { data: freezeOrCopy(this.#tree.get(path)?.data) as T, stat };
@@ -176,7 +169,6 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
 
   /** Returns a node's metadata, or undefined if the node does not exist. */
   exists(path: string): Stat | undefined {
-    if (hasSurplus(arguments, 1)) throw surplusError('exists', arguments, 1);
     checkPath(path);
     this.ready(nodeKey(path));
     // A sequential create may produce this path without writing its node key: see node-keys.ts.
@@ -191,7 +183,6 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_NO_NODE` if the node does not exist.
    */
   children(path: string): string[] {
-    if (hasSurplus(arguments, 1)) throw surplusError('children', arguments, 1);
     checkPath(path);
     for (const key of existenceKeys(path, (node) => this.#tree.has(node))) this.ready(key);
     this.ready(namesKey(path));
@@ -235,13 +226,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    *   encoded.
    */
   set(path: string, data: T, version = ANY_VERSION): Promise<Stat> {
-    if (hasSurplus(arguments, 3)) return rejectSurplus('set', arguments, 3);
     return this.#change(() => setOperation(path, data, version));
   }
 
   /** Replaces a node's data and blocks until the change is in the log. See {@link set}. */
   setSync(path: string, data: T, version = ANY_VERSION): Stat {
-    if (hasSurplus(arguments, 3)) throw surplusError('setSync', arguments, 3);
     return this.#changeBlocking(setOperation(path, data, version));
   }
 
@@ -255,13 +244,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_INVALID_ARGUMENT` if the path is the root, or `version` is not an integer of at least -1.
    */
   delete(path: string, version = ANY_VERSION): Promise<void> {
-    if (hasSurplus(arguments, 2)) return rejectSurplus('delete', arguments, 2);
     return this.#change(() => deleteOperation(path, version));
   }
 
   /** Deletes a node and blocks until the change is in the log. See {@link delete}. */
   deleteSync(path: string, version = ANY_VERSION): void {
-    if (hasSurplus(arguments, 2)) throw surplusError('deleteSync', arguments, 2);
     this.#changeBlocking(deleteOperation(path, version));
   }
 
@@ -291,13 +278,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * ```
    */
   multi(changes: readonly NodeChange<T>[]): Promise<NodeResult[]> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('multi', arguments, 1);
     return this.#change(() => multiOperation(changes, this.#holdSession));
   }
 
   /** Applies several changes atomically and blocks until they are in the log. See {@link multi}. */
   multiSync(changes: readonly NodeChange<T>[]): NodeResult[] {
-    if (hasOptions(arguments, 1)) throw surplusError('multiSync', arguments, 1);
     return this.#changeBlocking(multiOperation(changes, this.#holdSession));
   }
 
@@ -326,13 +311,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * ```
    */
   move(path: string, other: TangoNamespace<T>, toPath = path): Promise<string> {
-    if (hasOptions(arguments, 3)) return rejectSurplus('move', arguments, 3);
     return this.transact(() => this.#moveSubtree(path, other, toPath));
   }
 
   /** Moves a node and its descendants, and blocks until the move is in the log. See {@link move}. */
   moveSync(path: string, other: TangoNamespace<T>, toPath = path): string {
-    if (hasOptions(arguments, 3)) throw surplusError('moveSync', arguments, 3);
     return this.transactSync(() => this.#moveSubtree(path, other, toPath));
   }
 

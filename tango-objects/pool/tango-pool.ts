@@ -4,12 +4,6 @@ import { Conditions } from '../../actors/conditions.ts';
 import { checkInteger, checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
 import { TangoError, withCaller } from '../../common/tango-error.ts';
 import { runTimeSliced, timeSliced } from '../../runtime/log/time-slices.ts';
-import {
-  hasOptions,
-  hasSurplus,
-  rejectSurplus,
-  surplusError,
-} from '../../runtime/surplus-arguments.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { type Histogram, newHistogram, recordMs } from '../../shared-memory/histogram.ts';
 import {
@@ -154,7 +148,6 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
    * @throws `ERR_INVALID_ARGUMENT` if `waiting` is not a positive integer.
    */
   onceBelow(waiting: number): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('onceBelow', arguments, 1);
     return runTimeSliced(async () => {
       checkInteger('waiting', waiting, 1, Number.MAX_SAFE_INTEGER);
       await this.#conditions.once(() => this.#queue.length < waiting);
@@ -163,7 +156,6 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
 
   /** Resolves once no task is waiting or running. */
   drained(): Promise<void> {
-    if (hasOptions(arguments, 0)) return rejectSurplus('drained', arguments, 0);
     return runTimeSliced(async () => {
       await this.#conditions.once(() => this.#queue.slotsInUse === 0);
     });
@@ -171,7 +163,6 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
 
   /** Returns the pool's current load, and its totals since it was created. Also works after `close()`. */
   stats(): PoolStats {
-    if (hasSurplus(arguments, 0)) throw surplusError('stats', arguments, 0);
     return {
       threads: this.#threads.count,
       running: this.#queue.slotsInUse,

@@ -17,7 +17,6 @@ import {
   GROWTH_OF,
 } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import { hasSurplus, rejectSurplus, surplusError } from '../../runtime/surplus-arguments.ts';
 import { frozenState, mapLazily, stateRestorer } from '../base/state-slices.ts';
 import {
   contentOf,
@@ -26,6 +25,7 @@ import {
   type Stored,
   toStored,
 } from '../base/stored-value.ts';
+import { checkNoRange, rejectRange } from '../base/unsupported-range.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
 
@@ -113,7 +113,6 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    * change. With etcd, await {@link Tango.sync} first to see the latest changes of other processes.
    */
   peek(): T | undefined {
-    if (hasSurplus(arguments, 0)) throw surplusError('peek', arguments, 0);
     this.#readHead();
     return forReader(this.#elements[this.#head - this.#first]);
   }
@@ -126,7 +125,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Iterates over the elements as they are at this call, oldest first, without removing them. */
   values(): IterableIterator<T> {
-    if (hasSurplus(arguments, 0)) throw surplusError('values', arguments, 0);
+    checkNoRange('values', arguments);
     this.ready();
     const elements = this.#elements as Stored<T>[];
     const end = elements.length;
@@ -166,14 +165,12 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    * element is lost. To prevent that, shift it in a transaction that also stores it elsewhere.
    */
   shift(): Promise<T | undefined> {
-    if (hasSurplus(arguments, 0)) return rejectSurplus('shift', arguments, 0);
     if (this.#binding.isInBody()) return Promise.resolve(this.shiftSync());
     return this.#shift().then(elementOf);
   }
 
   /** Removes the first element, blocks until the change is in the log, and returns it. See {@link shift}. */
   shiftSync(): T | undefined {
-    if (hasSurplus(arguments, 0)) throw surplusError('shiftSync', arguments, 0);
     if (this.#binding.isInBody()) this.#readHead();
     else this.#binding.consumer?.beforeRemoval(this.#tail - this.#head);
     return elementOf(this.changeSync<Shifted<T>>([SHIFT], [HEAD]));
@@ -200,13 +197,12 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
-    if (hasSurplus(arguments, 0)) return rejectSurplus('clear', arguments, 0);
-    return this.write([CLEAR]);
+    return rejectRange('clear', arguments) ?? this.write([CLEAR]);
   }
 
   /** Removes all elements and blocks until the change is in the log. */
   clearSync(): void {
-    if (hasSurplus(arguments, 0)) throw surplusError('clearSync', arguments, 0);
+    checkNoRange('clearSync', arguments);
     this.writeSync([CLEAR]);
   }
 

@@ -4,12 +4,6 @@ import { unknownFormat } from '../../common/unknown-format.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
 import { GROWTH_OF, overwriteGrowth } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import {
-  hasOptions,
-  hasSurplus,
-  rejectSurplus,
-  surplusError,
-} from '../../runtime/surplus-arguments.ts';
 import type { RegisterChange } from '../base/change-types.ts';
 import { isDeepEqual } from '../base/same-value.ts';
 import { contentOf, forReader, type Stored, toStored } from '../base/stored-value.ts';
@@ -42,7 +36,6 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
    * {@link Tango.sync} first to see the latest changes of other processes.
    */
   get(): T | undefined {
-    if (hasSurplus(arguments, 0)) throw surplusError('get', arguments, 0);
     return this.query(() => forReader(this.#value));
   }
 
@@ -52,13 +45,11 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if the value cannot be encoded.
    */
   set(value: T): Promise<void> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('set', arguments, 1);
     return this.write([value]);
   }
 
   /** Sets the value and blocks until the change is in the log. See {@link set}. */
   setSync(value: T): void {
-    if (hasOptions(arguments, 1)) throw surplusError('setSync', arguments, 1);
     this.writeSync([value]);
   }
 
@@ -76,13 +67,11 @@ export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
    * ```
    */
   compareAndSet(expected: T | undefined, value: T): Promise<boolean> {
-    if (hasOptions(arguments, 2)) return rejectSurplus('compareAndSet', arguments, 2);
     return this.change([value, expected]);
   }
 
   /** Sets `value` if the register holds `expected`, and blocks for the result. See {@link compareAndSet}. */
   compareAndSetSync(expected: T | undefined, value: T): boolean {
-    if (hasOptions(arguments, 2)) throw surplusError('compareAndSetSync', arguments, 2);
     return this.changeSync([value, expected]);
   }
 

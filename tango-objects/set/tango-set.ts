@@ -13,15 +13,10 @@ import {
 } from '../../runtime/objects/base/state-growth.ts';
 import { TABLE_HOOKS, type TableHooks } from '../../runtime/objects/base/table-state.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import {
-  hasOptions,
-  hasSurplus,
-  rejectSurplus,
-  surplusError,
-} from '../../runtime/surplus-arguments.ts';
 import type { SetChange } from '../base/change-types.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
+import { checkNoRange, rejectRange } from '../base/unsupported-range.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { closable, END, LazyIterator } from '../collections/lazy-iterator.ts';
 import { BEFORE_ALL_DEADLINES, mapCursor, NEVER } from '../map/versioned-entries.ts';
@@ -71,7 +66,6 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
    * change. With etcd, await {@link Tango.sync} first to see the latest changes of other processes.
    */
   has(value: T): boolean {
-    if (hasSurplus(arguments, 1)) throw surplusError('has', arguments, 1);
     this.ready(value);
     return this.#members.has(value);
   }
@@ -84,19 +78,19 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Iterates over the values as they are at this call. Later changes do not affect the iterator. */
   values(): IterableIterator<T> {
-    if (hasSurplus(arguments, 0)) throw surplusError('values', arguments, 0);
+    checkNoRange('values', arguments);
     return this.#iterator((value) => value);
   }
 
   /** Iterates over the values. It is an alias of {@link values}, as in a JavaScript `Set`. */
   keys(): IterableIterator<T> {
-    if (hasSurplus(arguments, 0)) throw surplusError('keys', arguments, 0);
+    checkNoRange('keys', arguments);
     return this.values();
   }
 
   /** Iterates over `[value, value]` pairs, as in a JavaScript `Set`. See {@link values}. */
   entries(): IterableIterator<[T, T]> {
-    if (hasSurplus(arguments, 0)) throw surplusError('entries', arguments, 0);
+    checkNoRange('entries', arguments);
     return closable(this.#iterator((value): [T, T] => [value, value]));
   }
 
@@ -121,37 +115,32 @@ export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if the value cannot be encoded or is too large for a key.
    */
   add(value: T): Promise<boolean> {
-    if (hasOptions(arguments, 1)) return rejectSurplus('add', arguments, 1);
     return this.change([ADD, value], [value]);
   }
 
   /** Adds a value and blocks until the change is in the log. Returns true if the value was absent. */
   addSync(value: T): boolean {
-    if (hasOptions(arguments, 1)) throw surplusError('addSync', arguments, 1);
     return this.changeSync([ADD, value], [value]);
   }
 
   /** Removes a value. Resolves to true if the value was present. */
   delete(value: T): Promise<boolean> {
-    if (hasSurplus(arguments, 1)) return rejectSurplus('delete', arguments, 1);
     return this.change([DELETE, value], [value]);
   }
 
   /** Removes a value and blocks until the change is in the log. Returns true if the value was present. */
   deleteSync(value: T): boolean {
-    if (hasSurplus(arguments, 1)) throw surplusError('deleteSync', arguments, 1);
     return this.changeSync([DELETE, value], [value]);
   }
 
   /** Removes all values, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
-    if (hasSurplus(arguments, 0)) return rejectSurplus('clear', arguments, 0);
-    return this.write([CLEAR]);
+    return rejectRange('clear', arguments) ?? this.write([CLEAR]);
   }
 
   /** Removes all values and blocks until the change is in the log. */
   clearSync(): void {
-    if (hasSurplus(arguments, 0)) throw surplusError('clearSync', arguments, 0);
+    checkNoRange('clearSync', arguments);
     this.writeSync([CLEAR]);
   }
 

@@ -1,4 +1,5 @@
 /** The base class of an application's own objects. */
+import { defineInspection } from './inspection.ts';
 import { ReplicatedObject } from './replicated-object.ts';
 
 /**
@@ -73,5 +74,12 @@ export abstract class TangoObject<Operation = unknown> extends ReplicatedObject<
   /** @internal The whole operation is application data, with no wrapping arrays. */
   protected override framesOf(): number {
     return 0;
+  }
+
+  static {
+    // biome-ignore lint/complexity/noThisInStatic: a bundler renames a class that refers to itself by name.
+    defineInspection(this.prototype, (object) => ({
+      value: object.query(() => object.checkpoint()),
+    }));
   }
 }

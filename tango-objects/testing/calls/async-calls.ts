@@ -52,7 +52,7 @@ function tangoCalls(tango: Tango, position: number): Calls {
     backup: () => tango.backup(''),
     changes: nextOf(() => tango.changes({ from: 0, to: position })),
     checkpoint: () => tango.checkpoint(),
-    vacuum: () => Reflect.apply(tango.vacuum, tango, [{ surplus: true }]),
+    vacuum: () => tango.vacuum(),
     counter: () => tango.counter('counter'),
     dashboard: () => tango.dashboard({ port: -1 }),
     drop: () => tango.drop('nothing'),

@@ -1,10 +1,12 @@
-/** No public method may ignore an argument, and every method must still work as a callback. */
+/** Public methods ignore surplus arguments, except for a range that they would widen to everything. */
 
 import { EventEmitter, once } from 'node:events';
 import { Readable } from 'node:stream';
 import * as assert from 'uvu/assert';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { TangoLock } from '../../lock/tango-lock.ts';
+import { TangoMap } from '../../map/tango-map.ts';
+import { TangoSortedMap } from '../../map/tango-sorted-map.ts';
 import { TangoSet } from '../../set/tango-set.ts';
 import { open, type Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
@@ -16,7 +18,7 @@ const INVALID = 'ERR_INVALID_ARGUMENT';
 const BYTES = Buffer.of(1);
 const nothing = (): void => {};
 
-/** Valid values for all the parameters of each method, up to its options. `Sync` variants are implied. */
+/** Valid values for all the parameters of each method. `Sync` variants are implied. */
 type Methods = Record<string, readonly unknown[]>;
 
 type Row = [object: object, methods: Methods];
@@ -25,11 +27,11 @@ const each = (names: string, ...args: unknown[]): Methods =>
   Object.fromEntries(names.split(' ').map((name) => [name, args]));
 
 const MAP: Methods = {
-  ...each('entries values clear'),
+  ...each('entries keys values clear'),
   ...each('get has versionOf expiresAt delete', 'a'),
-  ...each('range count keys', { index: 'all' }),
-  ...each('set setIfAbsent touch', 'a', 1),
-  ...{ getMany: [['a']], find: ['all', 1], setIfVersion: ['a', 1, 0], update: ['a', nothing] },
+  ...each('range count', { index: 'all' }),
+  ...each('set setIfAbsent', 'a', 1, {}),
+  ...{ getMany: [['a']], find: ['all', 1], touch: ['a', 1], update: ['a', nothing, {}] },
 };
 
 /** Resolves to a job whose function runs until the log is closed. */
@@ -59,37 +61,36 @@ async function objectRows(tango: Tango): Promise<Row[]> {
     [await tango.map('log-map', { indexes, values: 'log' }), MAP],
     [
       await tango.sortedMap('sorted', { indexes }),
-      { ...MAP, ...each('first last'), ...each('rank floor ceiling', 'a') },
+      { ...MAP, ...each('first last'), ...each('rank floor ceiling', 'a'), clear: [{}] },
     ],
     [set, { ...each('entries keys values clear'), ...each('has add delete', 'a') }],
     [
       list,
       {
-        ...each('toArray values entries clear'),
-        ...each('at delete indexOf includes', 0),
         ...each('slice insert set', 0, 1),
+        ...each('at delete indexOf includes', 0),
+        ...each('toArray values entries clear'),
       },
     ],
     [await tango.counter('counter'), { next: [], ...each('add increase', 1) }],
     [await tango.register('register'), { get: [], set: [1], compareAndSet: [undefined, 1] }],
-    [await tango.queue('queue'), each('peek values shift clear take')],
+    [await tango.queue('queue'), each('peek values shift clear')],
     [
       await tango.jobs('jobs'),
       {
-        ...each('stats pause resume drain'),
-        ...each('add get delete runNow result', 'a'),
-        ...{ list: ['waiting'], limit: [{}], work: [nothing] },
+        ...each('stats pause resume'),
+        ...each('get delete runNow', 'a'),
+        ...{ list: ['waiting'], limit: [{}], add: ['name', undefined] },
       },
     ],
-    [await tango.jobs('jobs'), { add: ['name', undefined] }],
     [await runningJob(tango), { ...each('finish'), ...each('retryIn fail progress', 1) }],
-    [lock, each('acquire tryAcquire')],
+    [lock, each('tryAcquire')],
     [await lock.acquire(), each('release')],
     [
       nodes,
       {
-        ...each('get exists children watch', '/a'),
-        ...{ create: ['/b', 1], set: ['/a', 1, -1], delete: ['/a', -1], watchOnce: ['/a', 'data'] },
+        ...each('get exists children', '/a'),
+        ...{ set: ['/a', 1, -1], delete: ['/a', -1] },
         ...{ multi: [[{ delete: '/a' }]], move: ['/a', nodes, '/b'] },
       },
     ],
@@ -97,9 +98,9 @@ async function objectRows(tango: Tango): Promise<Row[]> {
       ledgers,
       {
         ...each('list create'),
-        ...each('last isSealed seal delete', 0),
-        read: [0, 0, 0],
         append: [0, BYTES],
+        read: [0, 0, 0],
+        ...each('last isSealed seal delete', 0),
       },
     ],
   ];
@@ -107,86 +108,101 @@ async function objectRows(tango: Tango): Promise<Row[]> {
 
 function connectionRows(tango: Tango): Row[] {
   return [
-    [
-      tango.log,
-      {
-        ...each('tail entries projection'),
-        ...each('read fill trim trimPrefix', 0),
-        ...{ append: [BYTES], appendMany: [[BYTES]], stream: [1, 0] },
-      },
-    ],
+    [tango.log, { projection: [], ...each('read fill trimPrefix', 0), stream: [1, 0] }],
     [tango.log.stream(1), { ...each('sync readnext'), playSync: [nothing] }],
-    [
-      tango.pool({ module: 'data:text/javascript,', minThreads: 0, maxThreads: 1 }),
-      { ...each('stats drained close'), onceBelow: [1], run: ['task', 1] },
-    ],
     [
       tango,
       {
-        ...each(
-          'sync checkpoint flush stats actorStats objects export metrics changes dashboard close',
-        ),
-        ...each('map sortedMap set list queue jobs counter register lock ledgers namespace', 'new'),
+        ...each('sync checkpoint flush stats objects'),
         ...each('at forget', 0),
-        ...each('transact until', nothing),
-        ...{
-          drop: ['set'],
-          rename: ['set', 'new'],
-          upgrade: [[nothing]],
-          object: [TangoSet, 'new'],
-        },
-        ...{ backup: [''], kill: ['sequencer'], stall: ['sequencer', 1] },
+        rename: ['set', 'new'],
+        drop: ['new'],
+        ...each('vacuum'),
       },
     ],
   ];
 }
 
-test('every method rejects options that it does not have, before it changes anything', async () => {
+/** Calls every method on a new log. Returns how each call ended: with an error code, or without. */
+async function outcomesWith(...surplus: unknown[]): Promise<Record<string, unknown>> {
   const tango = await logs.open();
-  const table = [...(await objectRows(tango)), ...connectionRows(tango)];
-  const tail = await tango.sync();
-  for (const [object, methods] of table) {
+  const outcomes: Record<string, unknown> = {};
+  for (const [object, methods] of [...(await objectRows(tango)), ...connectionRows(tango)]) {
     for (const [method, args] of Object.entries(methods)) {
-      for (const name of [method, `${method}Sync`].filter(
-        (one) => one === method || one in object,
-      )) {
-        for (const surplus of [{ ttl: 1 }, AbortSignal.abort()]) {
-          const call = () => Reflect.get(object, name).call(object, ...args, surplus);
-          assert.is(await codeOf(call), INVALID, `${object.constructor.name}.${name}`);
-        }
+      for (const name of `${method}Sync` in object ? [method, `${method}Sync`] : [method]) {
+        const call = async () => Reflect.get(object, name).call(object, ...args, ...surplus);
+        outcomes[`${object.constructor.name}.${name}`] = await call().then(
+          () => 'ok',
+          ({ code }) => code ?? 'no code',
+        );
       }
+    }
+  }
+  return outcomes;
+}
+
+test('every method ignores surplus arguments', async () => {
+  const expected = await outcomesWith();
+  assert.equal(
+    Object.entries(expected).filter(([, code]) => code === INVALID || code === 'no code'),
+    [],
+  );
+  for (const surplus of [[{ id: 1, ttl: 1 }], [AbortSignal.abort()], ['b'], [2, 'text'], [['a']]])
+    assert.equal(await outcomesWith(...surplus), expected);
+});
+
+test('a call that applies to all elements rejects a range', async () => {
+  const tango = await logs.open();
+  const rows: [object, string][] = [
+    [await tango.map('map'), 'clear clearSync keys values entries'],
+    [await tango.map('log-map', { values: 'log' }), 'clear clearSync keys values entries'],
+    [await tango.sortedMap('sorted'), 'values entries first last'],
+    [await tango.set('set'), 'clear clearSync keys values entries'],
+    [await tango.list('list'), 'clear clearSync toArray values entries'],
+    [await tango.queue('queue'), 'clear clearSync values'],
+    [await tango.ledgers('ledgers'), 'list'],
+  ];
+  const tail = await tango.sync();
+  for (const [object, names] of rows) {
+    for (const name of names.split(' ')) {
+      for (const range of [{ prefix: 'a' }, { gte: 1, other: 1 }, { limit: 1, reverse: true }])
+        assert.is(await codeOf(() => Reflect.get(object, name).call(object, range)), INVALID, name);
     }
   }
   assert.is(await tango.sync(), tail);
 });
 
-test('a query or a removal rejects any other argument', async () => {
+test('a built-in value counts as empty options, unless that would lose data', async () => {
   const tango = await logs.open();
-  const [set, sorted] = [await tango.set('set'), await tango.sortedMap('sorted')];
-  await Promise.all([set.add('a'), sorted.set('a', 1)]);
-  for (const surplus of ['a', 1, ['a'], /a/, new Date(), { prefx: 'a' }] as never[]) {
-    for (const call of [set.clear.bind(set), sorted.clear.bind(sorted), sorted.keys.bind(sorted)])
-      assert.is(await codeOf(() => (call as (surplus: never) => unknown)(surplus)), INVALID);
-  }
-  assert.equal([set.size, sorted.size], [1, 1]);
+  const sorted = await tango.sortedMap('sorted');
+  await sorted.set('a', 1, new Date() as never);
+  await tango.object(TangoSet, 'set', { unknown: 1 });
+  for (const range of ['a', ['a'], /a/, new Date(), { prefx: 'a' }] as never[])
+    assert.is(await codeOf(() => sorted.clear(range)), INVALID);
+  assert.is(sorted.size, 1);
   assert.is(await codeOf(() => open(new URL('file:///data') as never)), INVALID);
 });
 
-test('a deletion rejects a second key or a count, and a pause rejects a group', async () => {
+test('keys() can be overridden, borrowed and replaced like the method of a Map', async () => {
+  class Upper extends TangoMap<string, number> {
+    override *keys(): IterableIterator<string> {
+      for (const key of super.keys()) yield key.toUpperCase();
+    }
+  }
+  class Sorted<K> extends TangoSortedMap<K, number> {
+    override keys(): IterableIterator<K> {
+      return super.keys({ reverse: true });
+    }
+  }
   const tango = await logs.open();
-  const [list, jobs] = [await tango.list('list'), await tango.jobs('jobs')];
-  await list.push(1, 2);
-  const calls: [object, string, ...unknown[]][] = [
-    [await tango.map('map'), 'delete', 'a', 'b'],
-    [await tango.set('set'), 'deleteSync', 'a', 'b'],
-    [await tango.counter('counter'), 'add', 10, { max: 4 }],
-    [jobs, 'delete', 'a', 'b'],
-    [jobs, 'pause', { group: 'a' }],
-    [list, 'delete', 0, 2],
-    [tango, 'drop', 'map', 'set'],
-  ];
-  for (const [object, name, ...args] of calls)
-    assert.is(await codeOf(() => Reflect.get(object, name).apply(object, args)), INVALID, name);
+  const map: TangoMap<string, number> = await tango.object(Upper, 'map');
+  const sorted: TangoSortedMap<string, number> = await tango.object(Sorted<string>, 'sorted');
+  await Promise.all([map.set('a', 1), sorted.set('b', 1)]);
+  const double: Pick<typeof map, 'get' | 'keys'> & Pick<typeof sorted, 'keys'> = new Map([
+    ['c', 1],
+  ]);
+  const keys: string[] = [...map.keys.call(map), ...sorted.keys.call(sorted), ...double.keys()];
+  assert.equal(keys, ['A', 'b', 'c']);
 });
 
 test('an async method rejects, but throws in a transaction', async () => {
@@ -194,7 +210,7 @@ test('an async method rejects, but throws in a transaction', async () => {
   const set = await tango.set('set');
   const clear = (): Promise<void> => Reflect.apply(set.clear, set, [{ prefix: 'a' }]);
   const error = await clear().catch(String);
-  assert.match(error as string, /clear\(\) accepts no arguments: argument=\{ prefix \}/);
+  assert.match(error as string, /clear\(\) does not accept a range: options=\{ prefix \}/);
   assert.is(await codeOf(() => tango.transact(() => void [set.addSync('a'), clear()])), INVALID);
   assert.is(set.size, 0);
 });
@@ -217,7 +233,14 @@ test('methods work as the callbacks of iterations, streams and events', async ()
   assert.equal(values.map(list.includes, list), [true, false, true]);
 
   const events = new EventEmitter().on('join', add).on('reset', set.clearSync.bind(set));
-  for (const args of [[], [null], ['SIGHUP', 1], [new Event('abort')], [new Error('lost')]]) {
+  for (const args of [
+    [],
+    [null],
+    ['SIGHUP', 1],
+    [new Event('abort')],
+    [new Error('lost')],
+    [{ id: 1, limit: 2 }],
+  ]) {
     events.emit('join', 'c', 'lobby', { id: 1 });
     assert.ok(set.has('c'));
     events.emit('reset', ...args);
@@ -236,6 +259,10 @@ test('honours the start of a search, and the options of a lock and of a past obj
     [2, 2, -1, 0],
   );
   assert.is(list.includes('b', 2), false);
+  assert.equal(await Readable.from(['b', 'c']).map(list.includes.bind(list)).toArray(), [
+    true,
+    false,
+  ]);
 
   const lock = await tango.object(TangoLock, 'lock', { permits: 2 });
   assert.ok((await lock.tryAcquire()) && (await lock.tryAcquire()));
