@@ -31,6 +31,7 @@ export class StandIns implements OwnerStandIns {
   readonly #creators: ((on: ActorThread) => HostedActors)[] = [];
   #all: readonly StandIn[] = [];
   #active: readonly StandIn[] = [];
+  #journalStart: Promise<void> | undefined;
 
   constructor(backend: Backend, system: ActorSystem<LogThreadData>, ownFlight: Flight) {
     this.#backend = backend;
@@ -76,7 +77,8 @@ export class StandIns implements OwnerStandIns {
     const housekeeper = sizes.actorThreads - 1;
     // A writer needs its lease before the thread has started, so start the stand-in early.
     if (sizes.isShared && !this.#system.isRequested(housekeeper)) threads.wake(housekeeper);
-    return this.#system.startThreads([this.#journal, housekeeper]);
+    // Every write may get here, and a loop of blocking calls would retain a promise for each.
+    return (this.#journalStart ??= this.#system.startThreads([this.#journal, housekeeper]));
   }
 
   poll(isBlocked: boolean): boolean {

@@ -281,7 +281,7 @@ export class DurableResults {
     this.#soloStreak = this.#waiting.length === 1 ? this.#soloStreak + 1 : 0;
     if (!canSync || !memory.writeLock.isAvailable || !isDiskFast(memory)) {
       // Ask at the end of the tick, so that one sync covers all the changes of the tick.
-      if (!this.#isRequestScheduled) this.#thread.schedule(() => this.requestSync(), true);
+      if (!this.#isRequestScheduled) this.#thread.schedule(this.#scheduledRequest, true);
       this.#isRequestScheduled = true;
       return;
     }
@@ -311,9 +311,14 @@ export class DurableResults {
     this.requestSync();
   };
 
+  /** Only this task clears the flag, so a loop of blocking calls schedules it only once. */
+  readonly #scheduledRequest = (): void => {
+    this.#isRequestScheduled = false;
+    this.requestSync();
+  };
+
   /** Starts asking the journal to sync what the waiting callers need. */
   requestSync(): void {
-    this.#isRequestScheduled = false;
     if (this.#isRunning || this.#waiting.length === 0) return;
     this.#isRunning = true;
     this.#client.run(this.#serve(), {

@@ -234,8 +234,7 @@ export class MailboxLink {
    * Blocks until this process has every entry that is in the shared store now. Does nothing for other logs.
    */
   syncStore(): void {
-    const { upstream, sharedStore } = this.client;
-    if (sharedStore?.trySync() === false && upstream !== undefined) this.runSync(upstream.sync());
+    if (!this.client.trySync()) this.runSync(this.client.sync());
   }
 
   /** Runs a procedure, and blocks until it has completed. */

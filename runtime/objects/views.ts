@@ -202,16 +202,14 @@ export class Views {
 
   /** Brings all views up to date with every call that has completed. Resolves to their position. */
   readonly sync = (): Promise<Position> => {
-    const { upstream } = this.client;
-    if (upstream === undefined || upstream.sharedStore) return this.link.timeSliced(this.follow());
-    return this.run(upstream.sync()).then(this.follow);
+    if (!this.client.memory.capabilities.isRemote) return this.link.timeSliced(this.follow());
+    return this.run(this.client.sync()).then(this.follow);
   };
 
   /** Plays the log to its tail without blocking. Unlike sync(), it does not ask etcd for new entries. */
   readonly follow = async (): Promise<Position> => {
     this.openState.check();
-    const { upstream, sharedStore } = this.client;
-    if (upstream && sharedStore?.trySync() === false) await this.run(upstream.sync());
+    if (!this.client.trySync()) await this.run(this.client.sync());
     const tail = this.client.tail();
     if (!this.playback.tryPlayTo(tail)) await this.run(this.playback.catchUp());
     return this.playback.position;
@@ -476,8 +474,7 @@ export class Views {
 
   /** See MailboxLink.syncStore(). */
   readonly syncStore = (): void => {
-    const { sharedStore } = this.client;
-    if (sharedStore?.trySync() === false) this.openState.runSync(() => this.link.syncStore());
+    if (!this.client.trySync()) this.openState.runSync(() => this.link.syncStore());
   };
 
   /**
@@ -497,7 +494,7 @@ export class Views {
       this.#plain.drain(true);
     // A thread that only reads may never return to its event loop.
     if (this.largeViews.running > 0) this.link.work();
-    if (client.sharedStore !== undefined) this.syncStore();
+    if (client.upstream !== undefined) this.syncStore();
     if (!client.isTail(this.playback.position)) this.play();
   }
 

@@ -88,7 +88,7 @@ export class PlainChanges {
     let bytes: number;
     try {
       // Another process may have dropped the object.
-      if (client.sharedStore !== undefined) this.#context.syncStore();
+      if (client.upstream !== undefined) this.#context.syncStore();
       if (!fastPath.isOpen) this.#check(change.player);
       // A loop with its own time slice must not wait for the next tick with a loop that has none left.
       // Any other caller joins the queued changes, which may be its own and must resolve first.
@@ -135,7 +135,7 @@ export class PlainChanges {
     const { update: record, asksResult: asksOutcome } = change;
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
     const generation = change.generation ?? session.term;
-    if (client.sharedStore !== undefined) this.#context.syncStore();
+    if (client.upstream !== undefined) this.#context.syncStore();
     const isFast = !calls.isPending && fastPath.tryOpen();
     if (!isFast) {
       this.#check(change.player);

@@ -18,6 +18,11 @@ const RETRY_MS_MIN = 20;
 /** The time up to which a transaction function counts as short. */
 const SHORT_MS_MAX = 0.25;
 
+/** Returns undefined if the log has no write lock to reserve. */
+export function reservationsOf(client: LogClient, playback: Playback): Reservations | undefined {
+  return client.sharedStore && new Reservations(client, client.sharedStore, playback);
+}
+
 export class Reservations implements TransactionOrder {
   readonly #client: LogClient;
   readonly #store: SharedStoreCalls;
