@@ -3,6 +3,8 @@ set -uo pipefail
 cd "$(dirname "$0")/.."
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
+export TEST_SEED=${TEST_SEED:-$(< .ci/seed)}
+echo "TEST_SEED=$TEST_SEED"
 
 # step NAME COMMAND...: runs the command, and records its times and its numbers of tests.
 step() {
@@ -21,22 +23,26 @@ step() {
   [ "$verdict" != FAIL ]
 }
 
-# Runs a step beside the next steps. join_background waits for it, and prints its output.
+# Runs a step beside the next steps. join_background waits for all such steps, and prints their output.
+background=()
 background_step() {
-  step "$@" > "$scratch/background" &
-  background=$!
+  step "$@" > "$scratch/background-${#background[@]}" &
+  background+=($!)
 }
 
 join_background() {
-  wait "$background"
-  local status=$?
-  cat "$scratch/background"
+  local i status=0
+  for i in "${!background[@]}"; do
+    wait "${background[i]}" || status=1
+    cat "$scratch/background-$i"
+  done
+  background=()
   return "$status"
 }
 
 # Prints the time of each step and the sum of all tests, and exits with code 1 if anything has failed.
 finish() {
-  printf '\n%s\n%10d s in all\n' "$(cat "$scratch/times")" "$SECONDS"
+  printf '\n%s\n%10d s in all, TEST_SEED=%s\n' "$(cat "$scratch/times")" "$SECONDS" "$TEST_SEED"
   awk '{ passed += $1; failed += $2 }
     END { print passed " passed, " failed " failed"; exit (failed > 0) }' "$scratch/counts"
   exit
@@ -70,11 +76,11 @@ install_etcd_and_node24() {
     { [ -x "$node24/bin/node" ] || conda_install "$node24" nodejs=24; } && "$node24/bin/node" --version
 }
 
-# Every file in its short size, and the programs of every page.
+# Every file in its short size on both links, and every program of the manual and of the releases.
 test_with_node24() (
   # The cache saves a sixth of the time of a test that starts many threads or processes.
   export PATH=$node24/bin:$PATH PAGES=all NODE_COMPILE_CACHE=$scratch/compile-cache
-  run_tests --all
+  run_tests --all --cpu-s 180
 )
 
 # The suites that other packages ship for their stores, which need a newer Node, and the older major versions of

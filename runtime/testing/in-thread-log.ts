@@ -27,7 +27,7 @@ import { MonitorConnection, monitorLocation, watchThreads } from '../../actors/w
 import { Flight } from '../../shared-memory/flight.ts';
 import { firstIncarnation } from '../../shared-memory/process-table.ts';
 import { clearInterval, setInterval } from '../../shared-memory/real-time.ts';
-import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
+import { IS_LONG, SAMPLE_SEED } from '../../shared-memory/testing/amounts.ts';
 import { NO_THREAD, type ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClusterLog } from '../cluster/cluster-log.ts';
 import { Gateway } from '../cluster/gateway.ts';
@@ -45,7 +45,8 @@ import type { TangoParts } from '../tango-handle.ts';
 const POLL_MS = 2;
 
 /** The link kinds for tests that behave the same on each link. The short run uses only one. */
-export const LINKS: readonly LinkKind[] = someOf(['direct', 'mailbox'], 1);
+export const LINKS: readonly LinkKind[] =
+  IS_LONG || SAMPLE_SEED > 0 ? ['direct', 'mailbox'] : ['direct'];
 
 /** Opens a log without threads of its own, except in the long run or with the mailbox link. */
 export function openLight<T extends Tango>(

@@ -4,13 +4,21 @@
  *
  *     const SEEDS = amount('SEEDS', { short: 500, long: 12_000 });
  */
+import { createHash } from 'node:crypto';
+
 export const IS_LONG = process.env.LONG === '1';
 
 /** The share of the long run's seeds, kills and mutants that a short run uses. `.ci/run` sets it. */
 export const SHARE = Number(process.env.SHARE ?? 0);
 
-/** The seed of a randomized test. The test runner derives FIRST_SEED from the commit. */
+/** The seed of a randomized test. The test runner derives FIRST_SEED from `.ci/seed`. */
 export const SEED = Number(process.env.SEED ?? process.env.FIRST_SEED ?? 1);
+
+/**
+ * Rotates the samples. The test runner sets it to the number in `.ci/seed`, except in the short run: 0
+ * selects the same samples each time, which keeps that run within its time.
+ */
+export const SAMPLE_SEED = Number(process.env.SAMPLE_SEED ?? 0);
 
 /** A uvu suite, or a function that defines a test in one. */
 export interface Define {
@@ -41,8 +49,20 @@ export function inLongRun<Suite extends Define>(suite: Suite): Suite {
   return onlyIf(IS_LONG, suite);
 }
 
-/** Returns all items in the long run, and otherwise `few` items spread evenly over the list. */
+/**
+ * Returns all items in the long run, and otherwise `few` items spread evenly over the list. Each seed shifts
+ * the selection by one, so `all.length / few` consecutive seeds reach every item.
+ */
 export function someOf<T>(all: readonly T[], few: number): readonly T[] {
   if (IS_LONG || all.length <= few) return all;
-  return Array.from({ length: few }, (_, i) => all[Math.floor((i * all.length) / few)]);
+  const indexOf = (i: number) => (Math.floor((i * all.length) / few) + SAMPLE_SEED) % all.length;
+  return Array.from({ length: few }, (_, i) => all[indexOf(i)]);
+}
+
+/**
+ * Returns true for exactly one of `parts` consecutive seeds. The result depends only on the name, so adding a
+ * test, file or mutant does not change which others are selected.
+ */
+export function isInSample(name: string, parts: number, seed = SAMPLE_SEED): boolean {
+  return (createHash('sha256').update(name).digest().readUInt32LE() + seed) % parts === 0;
 }

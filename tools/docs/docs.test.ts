@@ -28,8 +28,7 @@ const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8
 testPages(
   docs,
   ['README.md', ...names].filter((path) => path.includes(PAGE ?? '')),
-  (programs, path) =>
-    PAGE === undefined ? someOf(programs, ALL_PAGES || path === 'README.md' ? 1 : 0) : programs,
+  (programs, path) => (ALL_PAGES ? programs : someOf(programs, path === 'README.md' ? 1 : 0)),
 );
 
 docs.run();

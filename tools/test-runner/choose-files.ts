@@ -1,6 +1,7 @@
 /** Finds the compiled test files, names the slow files, and groups the files that can share a process. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isInSample } from '../../shared-memory/testing/amounts.ts';
 
 /** `fixtures` holds deliberately broken test files. They still run if that folder is named explicitly. */
 const SKIPPED_FOLDERS: ReadonlySet<string> = new Set(['node_modules', 'fixtures']);
@@ -25,16 +26,22 @@ const SLOW = [
 ];
 
 /**
- * The slowest files. With `SAMPLE=3`, each runs every third test, and the seed chooses where it starts. So
- * no test in these files may depend on an earlier test.
+ * The slowest files. With `SAMPLE=3`, each runs a third of its tests, which the seed chooses. So no test in
+ * these files may depend on an earlier test. Tests of released programs and formats are never sampled.
  */
 const SAMPLED = [
-  /\/(?:tangolog|released|contract\/contracts|log-workloads|object-workloads)\.test\./,
-  /\/store-tools\/(?:formats|import-store|limits|released-store|round-trip|store-commands)\.test\./,
-  /\/testing\/cluster\/(?:cluster|formats|limits|move-faults)\.test\./,
+  /\/(?:tangolog|contract\/contracts|log-workloads|object-workloads)\.test\./,
+  /\/store-tools\/(?:import-store|limits|round-trip|store-commands)\.test\./,
+  /\/testing\/cluster\/(?:cluster|limits|move-faults)\.test\./,
   /\/disk\/(?:closing|durable-results|full-disk|refused-open|window)\.test\./,
   /\/(?:history-bytes|jobs-faults|jobs-shutdown|low-threshold\/model|shared-tables)\.test\./,
 ];
+
+/** The file that runs every released program. It has only one size, and grows with each release. */
+export const RELEASED_PROGRAMS = /\/released\.test\./;
+
+/** The files that `--parts` omits, because other steps of `.ci/run` reach all their tests. */
+const IN_NO_PART = [RELEASED_PROGRAMS, /\/(?:docs|mutants)\.test\./];
 
 /**
  * The scheduling order. The longest files start first, so that no core is idle while the last file runs:
@@ -42,8 +49,9 @@ const SAMPLED = [
  * the rest.
  */
 const LONGEST_FIRST = [
+  RELEASED_PROGRAMS,
   /(?:exploration|stress|simulation|process-kills|etcd-faults|mutants|anomalies|testing\/jobs)\b/,
-  /\/(?:docs|package|released|bench|cli|cluster|pool)\//,
+  /\/(?:docs|package|bench|cli|cluster|pool)\//,
   /\/testing\//,
   /./,
 ];
@@ -69,9 +77,18 @@ export function isSlow(file: string): boolean {
   return SLOW.some((kind) => kind.test(file));
 }
 
-/** Returns N if only every Nth test of the file runs. */
-export function sampleStepOf(file: string): number {
-  return SAMPLED.some((kind) => kind.test(file)) ? Number(process.env.SAMPLE ?? 1) : 1;
+/** Returns true if the file is in the part that the seed chooses. The path is relative to `dist`. */
+export function isInPart(path: string, parts: number, seed: number): boolean {
+  return (
+    parts === 1 || (!IN_NO_PART.some((kind) => kind.test(path)) && isInSample(path, parts, seed))
+  );
+}
+
+/** Returns false if SAMPLE excludes the test. */
+export function isTestSelected(file: string, test: string): boolean {
+  if (!SAMPLED.some((kind) => kind.test(file))) return true;
+  // A name that changed with the seed would not be selected in rotation.
+  return isInSample(test.replace(/SEED=\d+/, ''), Number(process.env.SAMPLE ?? 1));
 }
 
 /** Groups up to `size` files per process. Adjacent files are grouped because they load the same modules. */
@@ -81,7 +98,8 @@ export function groupFiles(files: readonly string[], size: number): string[][] {
   const rank = (file: string): number => LONGEST_FIRST.findIndex((kind) => kind.test(file));
   for (const file of files.toSorted((a, b) => rank(a) - rank(b))) {
     const source = readFileSync(file, 'utf8');
-    if (NEEDS_OWN_PROCESS.test(source) || LOWERS_THRESHOLD.test(source)) groups.push([file]);
+    const needsOwnProcess = NEEDS_OWN_PROCESS.test(source) || LOWERS_THRESHOLD.test(source);
+    if (needsOwnProcess || RELEASED_PROGRAMS.test(file)) groups.push([file]);
     else if (shared.push(file) === 1) groups.push(shared);
     if (shared.length >= size) shared = [];
   }

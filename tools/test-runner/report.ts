@@ -12,8 +12,10 @@ const SHORT_S = 20;
 /** Matches the command that a randomized test prints to reproduce its failure. */
 const RERUN_HINT = /\b(?:again with|repeat with|repeat): +(.+)/g;
 /** The environment variables that the runner or the scripts in .ci/ set, and that change what a file does. */
-const SETTINGS =
-  /^(?:FIRST_SEED|SEED|LONG|SAMPLE|SHARE|SUITES|PAGES|PEERS|WINE\w+|WINDOWS_NODE|TANGOLOG_(?:BUN|REDIS))$/;
+const SETTINGS = [
+  /^(?:FIRST_SEED|SAMPLE_SEED|SEED|LONG|SAMPLE|SHARE|SUITES|PAGES|PEERS)$/,
+  /^(?:WINE\w+|WINDOWS_NODE|TANGOLOG_(?:BUN|REDIS))$/,
+];
 const LOCATION = /((?:file:\/\/)?\/[^\s()]+\.js):(\d+):(\d+)/g;
 
 export function printFile({ file, passed, failed, seconds, cpuS, problems }: TestFileReport): void {
@@ -61,7 +63,7 @@ function printProblems({ file, earlierFiles, output, problems }: TestFileReport)
     [...output.matchAll(RERUN_HINT)].map(([, found]) => found.replace('<this test>', nameOf(file))),
   );
   const settings = Object.entries(process.env)
-    .filter(([name]) => SETTINGS.test(name))
+    .filter(([name]) => SETTINGS.some((kind) => kind.test(name)))
     .map(([name, value = '']) => `${name}=${/^[\w./-]*$/.test(value) ? value : `'${value}'`}`);
   again.add([...settings, process.execPath, nameOf(process.argv[1]), nameOf(file)].join(' '));
   for (const command of again) console.log(`      again: ${command}`);

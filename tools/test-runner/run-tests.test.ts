@@ -3,7 +3,7 @@
  * fail for its own reason, because a runner that cannot fail proves nothing.
  */
 import { spawn, spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
@@ -146,20 +146,6 @@ runTests('prints a command that repeats a failed property with the same values',
   const [drawn, drawnAgain] = [first, stdout].map((text) => /drew \d+/.exec(text)?.[0]);
   assert.ok(drawn);
   assert.is(drawnAgain, drawn);
-});
-
-runTests('SAMPLE runs each test of a listed file with exactly one of consecutive seeds', () => {
-  // The fixture is copied to a name that choose-files.ts lists.
-  const folder = mkdtempSync(join(fixtures, 'sample-'));
-  const file = join(folder, 'tangolog.test.js');
-  copyFileSync(join(fixtures, 'failing-assertion.test.js'), file);
-  const totals = ['2', '3'].map((FIRST_SEED) => {
-    const env = { SAMPLE: '2', FIRST_SEED };
-    const { stdout } = spawnSync(process.execPath, [runner, file], { env, encoding: 'utf8' });
-    return stdout.trimEnd().split('\n').at(-1);
-  });
-  rmSync(folder, { recursive: true });
-  assert.equal(totals, ['1 passed, 0 failed', '0 passed, 1 failed']);
 });
 
 runTests('skips the fixtures folder when searching its parent', () => {

@@ -2,16 +2,22 @@
  * Runs the compiled test files. README.md describes the options, and what counts as a failure. The last line
  * is `N passed, N failed`, and the exit code is 1 if a test failed or none passed.
  */
-import { spawnSync } from 'node:child_process';
-import { randomInt } from 'node:crypto';
-import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
-import { findTestFiles, groupFiles, isSlow } from './choose-files.ts';
+import { findTestFiles, groupFiles, isInPart, isSlow, RELEASED_PROGRAMS } from './choose-files.ts';
 import { printFile, printSummary } from './report.ts';
 import { runTestFiles, type TestFileReport } from './test-file.ts';
 
@@ -23,12 +29,15 @@ const FILES_PER_CORE = 2;
  * of their tests.
  */
 const FILES_PER_PROCESS = IS_LONG ? 1 : 12;
+/** Each run's seed stands for this many simulation seeds, which is more than any test uses by default. */
+const SEEDS_PER_RUN = 10_000;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     filter: { type: 'string', default: '' },
     all: { type: 'boolean', default: false },
+    parts: { type: 'string', default: '1' },
     concurrency: { type: 'string', default: `${FILES_PER_CORE * availableParallelism()}` },
     'deadline-s': { type: 'string', default: IS_LONG ? '600' : '120' },
     'cpu-s': { type: 'string', default: IS_LONG ? 'Infinity' : '60' },
@@ -36,13 +45,19 @@ const { values, positionals } = parseArgs({
 });
 const concurrency = positive('concurrency');
 const limits = { deadlineS: positive('deadline-s'), cpuSMax: positive('cpu-s') };
+const parts = positive('parts');
+if (!Number.isInteger(parts))
+  throw new RangeError(`the value must be an integer: --parts=${parts}`);
+const includesSlow = IS_LONG || values.all || values.filter !== '' || positionals.length > 0;
 
-process.env.FIRST_SEED ??= `${seedOfCommit()}`;
+const seed = readSeed();
+process.env.FIRST_SEED ??= `${1 + seed * SEEDS_PER_RUN}`;
+process.env.SAMPLE_SEED ??= `${includesSlow ? seed : 0}`;
 installStandIn();
 const found = (positionals.length > 0 ? positionals : [DIST])
   .flatMap((path) => findTestFiles(resolve(path)))
-  .filter((file) => file.includes(values.filter, DIST.length - 1));
-const includesSlow = IS_LONG || values.all || values.filter !== '' || positionals.length > 0;
+  .filter((file) => file.includes(values.filter, DIST.length - 1))
+  .filter((file) => isInPart(relative(DIST, file), parts, seed));
 const files = found.filter((file) => includesSlow || !isSlow(file));
 if (files.length < found.length) {
   console.log(`${found.length - files.length} slow files skipped: --all includes them`);
@@ -56,24 +71,27 @@ process.exitCode = printSummary(done) ? 0 : 1;
 
 async function runWaitingGroups(): Promise<void> {
   for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
-    const reports = await runTestFiles(group, limits);
+    const cpuSMax = RELEASED_PROGRAMS.test(group[0]) ? Infinity : limits.cpuSMax;
+    const reports = await runTestFiles(group, { ...limits, cpuSMax });
     if (reports.length < group.length) waiting.unshift(group.slice(reports.length));
     done.push(...reports);
     reports.forEach(printFile);
   }
 }
 
-function positive(name: 'concurrency' | 'deadline-s' | 'cpu-s'): number {
+function positive(name: 'parts' | 'concurrency' | 'deadline-s' | 'cpu-s'): number {
   const value = Number(values[name]);
   if (!(value > 0))
     throw new RangeError(`the value must be a positive number: --${name}=${values[name]}`);
   return value;
 }
 
-/** Derives a seed from the commit's hash, or draws a random seed outside a Git repository. */
-function seedOfCommit(): number {
-  const git = spawnSync('git', ['rev-parse', 'HEAD'], { cwd: DIST, encoding: 'utf8' });
-  return 1 + (git.status === 0 ? Number.parseInt(git.stdout.slice(0, 5), 16) : randomInt(16 ** 5));
+/** Returns TEST_SEED if it is set, and otherwise the number in `.ci/seed`. */
+function readSeed(): number {
+  const text = process.env.TEST_SEED ?? readFileSync(join(DIST, '../.ci/seed'), 'utf8').trim();
+  if (!/^\d{1,5}$/.test(text))
+    throw new RangeError(`the seed must be an integer from 0 to 99999: seed=${text}`);
+  return Number(text);
 }
 
 /**

@@ -20,7 +20,7 @@ import { setFlagsFromString } from 'node:v8';
 import type { Callback, Test } from 'uvu';
 import { IS_LONG, SEED } from '../../shared-memory/testing/amounts.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
-import { sampleStepOf } from './choose-files.ts';
+import { isTestSelected } from './choose-files.ts';
 import { emitEvent, LIST_RESOURCES_SIGNAL, NEXT_FILE } from './test-events.ts';
 
 type Uvu = typeof import('uvu');
@@ -165,11 +165,10 @@ function observe<T>(real: Test<T>, state: SuiteState): Test<T> {
     emitEvent({ type: 'Skipped' });
     real.skip();
   };
-  let tests = 0;
   const define =
     (register: (name: string, handler: Callback<T>) => void) =>
     (name: string, handler: Callback<T>): void => {
-      if ((SEED + tests++) % sampleStepOf(process.argv[1]) !== 0) return skip();
+      if (!isTestSelected(process.argv[1], name)) return skip();
       suites.add(state);
       state.waiting++;
       state.hasRun = false;

@@ -1,5 +1,5 @@
 /** Mutation testing: breaks one rule in a copy of the compiled sources and checks that a test catches it. */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -13,7 +13,7 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, extname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { IS_LONG, inLongRun, SEED, SHARE } from '../../../shared-memory/testing/amounts.ts';
+import { IS_LONG, isInSample, onlyIf, SHARE } from '../../../shared-memory/testing/amounts.ts';
 import { LoadAwareDeadline } from '../../../shared-memory/testing/load-aware-deadline.ts';
 
 export interface Mutation {
@@ -59,10 +59,6 @@ const INDEX = ['tango-objects/tango', 'common/tango-error']
 const TIMEOUT_MS = 100_000;
 /** uvu prints this as soon as a case has failed, and the reason after the last case. */
 const FAILED_CASE = /✘/;
-/** How many commits count as recent. */
-const RECENT_COMMITS = 20;
-/** How many mutants of one suite run because of a recent change. A single commit may touch every module. */
-const CHANGED_MUTANTS_MAX = 10;
 
 class MutantCopy {
   /** The original text of the currently edited modules, by path. */
@@ -145,33 +141,11 @@ async function runTest(folder: string, [test, words, own]: CatchingTest, enough?
   return { status, output };
 }
 
-/**
- * Returns all mutants in the long run, and one in the short run. If SHARE is set, returns the mutants whose
- * module or test has changed most recently, and that share of the rest. The seed varies the choice.
- */
+/** Returns all mutants in the long run, and one in the short run. If SHARE is set, returns that share. */
 function chooseMutants(all: readonly Mutant[]): readonly Mutant[] {
   if (IS_LONG) return all;
   if (SHARE === 0) return [all[0]];
-  const rotated = all.map((_, i) => all[(i + SEED) % all.length]);
-  const touched = recentlyChangedFiles().flatMap((path) =>
-    rotated.filter((mutant) => sourcesOf(mutant).includes(path)),
-  );
-  const changed = [...new Set(touched)].slice(0, CHANGED_MUTANTS_MAX);
-  const rest = rotated.filter((mutant) => !changed.includes(mutant));
-  return [...changed, ...rest.filter((_, i) => i % Math.round(1 / SHARE) === 0)];
-}
-
-/** Returns the paths of the latest commit first. Returns none outside a Git repository. */
-function recentlyChangedFiles(): string[] {
-  const args = ['log', `-${RECENT_COMMITS}`, '--format=', '--name-only'];
-  const git = spawnSync('git', args, { cwd: ROOT, encoding: 'utf8' });
-  return git.status === 0 ? git.stdout.split('\n') : [];
-}
-
-function sourcesOf(mutant: Mutant): string[] {
-  const modules = [mutant, ...(mutant.with ?? [])].flatMap(({ file }) => file);
-  const tests = testsOf(mutant).map(([test]) => `${test}.test`);
-  return [...modules, ...tests].map((name) => `${name}.ts`);
+  return all.filter(({ what }) => isInSample(what, Math.round(1 / SHARE)));
 }
 
 function testsOf({ seenBy, andBy }: Mutant): CatchingTest[] {
@@ -225,8 +199,11 @@ export function testMutants(mutants: Suite, all: readonly Mutant[]): void {
   }
 
   // The normal run already tests the original code. This test shows that the copy is complete.
-  inLongRun(mutants)('the unedited copy passes a test that a mutant fails', async () => {
-    const { status, output } = await runTest(source.edit(), all[0].seenBy);
-    if (status !== 0) throw new Error(output);
-  });
+  onlyIf(IS_LONG || SHARE > 0, mutants)(
+    'the unedited copy passes a test that a mutant fails',
+    async () => {
+      const { status, output } = await runTest(source.edit(), all[0].seenBy);
+      if (status !== 0) throw new Error(output);
+    },
+  );
 }

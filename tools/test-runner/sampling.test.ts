@@ -1,0 +1,80 @@
+/** Consecutive seeds reach every sampled item, test and file. */
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { findTestFiles, isInPart } from './choose-files.ts';
+
+const here = fileURLToPath(new URL('.', import.meta.url));
+const DIST = join(here, '../..');
+const SEEDS = ['54', '55', '56'];
+const LETTERS = [...'abcdef'];
+const TEST_PER_LETTER =
+  "for (const one of 'abcdef') test(one + ' SEED=' + SEED, () => record(one));";
+
+const sampling = suite('sampling');
+let folder: string;
+
+sampling.before(() => {
+  // In `dist`, a file finds the runner's stand-in for uvu. Other runners skip a folder named `fixtures`.
+  folder = join(here, '../fixtures', `sampling-${process.pid}`);
+  mkdirSync(folder, { recursive: true });
+});
+sampling.after(() => rmSync(folder, { recursive: true }));
+
+/** Runs a test file with the given name and code, and returns the values that it passed to `record()`. */
+function recorded(name: string, code: string, env: NodeJS.ProcessEnv, ...args: string[]): string[] {
+  const [file, output] = [join(folder, `${name}.test.js`), join(folder, 'output')];
+  const imports = `import { appendFileSync } from 'node:fs';
+    import { test } from 'uvu';
+    import { SEED, someOf } from '../../../shared-memory/testing/amounts.js';
+    const record = (value) => appendFileSync(${JSON.stringify(output)}, value + ' ');`;
+  writeFileSync(file, `${imports} ${code} test.run();`);
+  writeFileSync(output, '');
+  spawnSync(process.execPath, [join(here, 'run-tests.js'), ...args, file], { env });
+  return readFileSync(output, 'utf8').split(' ').slice(0, -1);
+}
+
+sampling('the seed comes from its file, and the next seed has other simulation seeds', () => {
+  const seed = Number(readFileSync(join(DIST, '../.ci/seed'), 'utf8'));
+  const firstSeeds = [{}, { TEST_SEED: `${seed + 1}` }].flatMap((env) =>
+    recorded('any', 'record(SEED);', env),
+  );
+  assert.equal(firstSeeds.map(Number), [10_000 * seed + 1, 10_000 * seed + 10_001]);
+});
+
+sampling('someOf() reaches every item', () => {
+  const code = "someOf([...'abcdef'], 2).forEach(record);";
+  assert.equal(SEEDS.flatMap((TEST_SEED) => recorded('any', code, { TEST_SEED })).sort(), LETTERS);
+});
+
+sampling('SAMPLE runs each test of a listed file with exactly one of consecutive seeds', () => {
+  const run = (TEST_SEED: string) =>
+    recorded('tangolog', TEST_PER_LETTER, { SAMPLE: '3', TEST_SEED });
+  assert.equal(SEEDS.flatMap(run).sort(), LETTERS);
+});
+
+sampling('SAMPLE runs every released program', () => {
+  assert.equal(recorded('released', TEST_PER_LETTER, { SAMPLE: '3' }), LETTERS);
+});
+
+sampling('--parts runs a file with exactly one of consecutive seeds', () => {
+  const run = (TEST_SEED: string) => recorded('any', "record('ran');", { TEST_SEED }, '--parts=3');
+  assert.equal(SEEDS.flatMap(run), ['ran']);
+});
+
+sampling('the parts omit only the files that other steps cover', () => {
+  const omitted = findTestFiles(DIST)
+    .map((file) => relative(DIST, file))
+    .filter((path) => !SEEDS.some((seed) => isInPart(path, SEEDS.length, Number(seed))));
+  assert.equal(omitted, [
+    'runtime/testing/mutants.test.js',
+    'tango-objects/testing/mutants/mutants.test.js',
+    'tools/docs/docs.test.js',
+    'tools/released/released.test.js',
+  ]);
+});
+
+sampling.run();
