@@ -134,12 +134,12 @@ export class Views {
 
     // 3. Checkpoints, and the limits on space.
     const lowestHold = (): Position => holds.lowestOfAll(client.memory.threads);
-    const states = { client, link, playback, holds, lowestHold, directory, hosted };
+    const now = (): number => this.#time.now();
+    const states = { client, link, playback, holds, lowestHold, directory, hosted, sessions, now };
     const checkpointer = (this.checkpointer = new Checkpointer(states));
     const largeViews = (this.largeViews = new LargeViews(states));
     const compaction = new Compaction({ ...states, checkpointer, largeViews }, compactAt);
     this.compaction = compaction;
-    const now = (): number => this.#time.now();
     const quota = new DataQuota({ client, playback, hosted, checkpointer, compaction, now });
 
     // 4. Appending entries.
