@@ -111,21 +111,22 @@ export class ProcessTable {
    * process counts as alive unless a report covers it and says otherwise.
    */
   sessionState(incarnation: number, session: number): SessionState {
+    return this.reportedState(incarnation, session) ?? 'dead';
+  }
+
+  /** Like sessionState(), but returns undefined if the list omits the thread's process as dead. */
+  reportedState(incarnation: number, session: number): SessionState | undefined {
     const process = processOf(incarnation);
     // Load this BEFORE the list, which is therefore at least as new.
     const listedNewest = Atomics.load(this.#words, LISTED_NEWEST);
     const known = this.#read().get(process);
     if (known === undefined)
-      return isBetween(listedNewest, process, this.newest()) ? 'alive' : 'dead';
+      return isBetween(listedNewest, process, this.newest()) ? 'alive' : undefined;
     const [upTo, sessions] = known;
     if (incarnation > upTo) return 'alive';
     const current = sessions.get(incarnation);
     if (current === undefined) return 'dead';
     return isEarlierSession(session, current) ? 'ended' : 'alive';
-  }
-
-  isListed(process: number): boolean {
-    return this.#read().has(process);
   }
 
   /** Returns the number of live processes. */

@@ -12,6 +12,7 @@ import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { PayloadScratch } from '../../shared-memory/entry-writer.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import type { AppendGuard } from '../../shared-memory/lane.ts';
+import type { SessionState } from '../../shared-memory/process-table.ts';
 import { NO_STAGING, Staging, type StagingArea } from '../../shared-memory/staging.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes, LinkKind, Membership } from './client-options.ts';
@@ -59,6 +60,8 @@ export interface Upstream {
    * after those entries.
    */
   sync(): Procedure<number>;
+  /** Replaces ProcessTable.sessionState() if this thread can find a more recent state. */
+  sessionState?(incarnation: number, session: number): SessionState;
 }
 
 /** Appends an entry synchronously. LaneManager and SharedFileClient implement it. */
@@ -98,10 +101,6 @@ export interface SharedStoreCalls extends FastAppender {
   reserve(ms?: number, meanwhile?: () => void): Procedure<void> | undefined;
   /** Ends the reservation if this thread has not used it. */
   cancelReservation(): void;
-  /** Returns true if the process with this number is known to have closed the store or died. */
-  hasExited(process: number): boolean;
-  /** Returns true if the record of the process shows a lease that has not expired. It reads files. */
-  hasRenewedLease(process: number): boolean;
   /** Makes other processes' entries wake this thread. Call it BEFORE the last check that precedes a wait. */
   watch(): void;
   /** Starts making the entries below the tail durable, and wakes the waiting threads when they are. */
@@ -341,5 +340,11 @@ export abstract class LogAccess {
     message.tenant = this.incarnation;
     message.operation = 0;
     this.context.send(message);
+  }
+
+  /** Returns the state of a session of any process, or undefined unless processes share the log. */
+  sessionState(incarnation: number, session: number): SessionState | undefined {
+    const current = this.upstream?.sessionState?.(incarnation, session);
+    return current ?? this.memory.processes?.sessionState(incarnation, session);
   }
 }

@@ -17,6 +17,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { type AppendGuard, DECLINED } from '../../shared-memory/lane.ts';
+import { isSameProcess, type SessionState } from '../../shared-memory/process-table.ts';
 import {
   clearTimeout,
   performance,
@@ -42,6 +43,7 @@ import { isFailedSync, isFull } from '../store/file-system.ts';
 import { StoreReplaced } from '../store/segment-writer.ts';
 import { FileLock } from './file-lock.ts';
 import { BRIEF_MS, type PageLock } from './page-lock.ts';
+import { currentSessionState } from './process-liveness.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreFollower } from './store-follower.ts';
 import { StoreMember } from './store-member.ts';
@@ -244,12 +246,12 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     }
   }
 
-  hasExited(process: number): boolean {
-    return this.#access.hasExited?.(process) === true;
-  }
-
-  hasRenewedLease(process: number): boolean {
-    return this.#access.hasRenewedLease?.(process) === true;
+  sessionState(incarnation: number, session: number): SessionState {
+    const { processes } = this.#client.memory;
+    assert(processes !== undefined, 'the store must be shared');
+    if (this.isClosed || isSameProcess(incarnation, this.#client.incarnation))
+      return processes.sessionState(incarnation, session);
+    return currentSessionState(this.#access.liveness, processes, incarnation, session);
   }
 
   watch(): void {

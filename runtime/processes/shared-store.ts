@@ -27,7 +27,7 @@ import { DiskStore, type Recovered } from '../store/disk-store.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { checkNotMoved } from '../store/moved-store.ts';
 import { hasUsers } from '../store/page-users.ts';
-import { FROZEN_MS, ProcessFile, readProcesses } from '../store/process-files.ts';
+import { FROZEN_MS, ProcessFile, readProcesses, SYSTEM_CLOCKS } from '../store/process-files.ts';
 import { NO_JOINING } from '../store/process-roster.ts';
 import { directoryError, type StoreDirectory, waitForDirectory } from '../store/store-directory.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
@@ -35,7 +35,7 @@ import type { StoreLock } from '../store/store-lock.ts';
 import { hasByteRanges } from '../store/system-lock.ts';
 import { blockedError } from './file-lock.ts';
 import { createPage, type MappedPage, openPage } from './page-mapping.ts';
-import { ProcessWatch, recordOf } from './process-watch.ts';
+import { openWatchAccess, ProcessWatch, recordOf } from './process-watch.ts';
 import { type OpenWriteLock, openWriteLock, type SharedStoreLocation } from './store-access.ts';
 import { nextProcessNumber, StoreMember, setProcessNumber } from './store-member.ts';
 
@@ -112,7 +112,8 @@ export class SharedStore {
       if (this.#disk.isTemporary) await this.#commit(memory);
       this.location = { ...location, spareDescriptor: openSync(join(path, STORE_NAME), 'r+') };
       // Fill the process table now, because the first objects may be opened before the housekeeper runs.
-      const watch = new ProcessWatch({ memory, times: { ...DEFAULT_TIMES, ...options } }, location);
+      const times = { ...DEFAULT_TIMES, ...options };
+      const watch = new ProcessWatch({ memory, times }, location, openWatchAccess(location));
       try {
         watch.round();
       } finally {
@@ -267,7 +268,7 @@ export class SharedStore {
       try {
         ProcessFile.reuse(directory, process, taken);
         file = ProcessFile.claim(location, process, fstatSync(log.fd));
-        file.write(recordOf(location, sessionTimeoutMs, last.trimMark));
+        file.write(recordOf(SYSTEM_CLOCKS, location, sessionTimeoutMs, last.trimMark));
         return location;
       } catch (error) {
         if (!isFull(error as Error)) throw error;

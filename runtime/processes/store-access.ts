@@ -10,8 +10,9 @@ import { closedError } from '../log/open-state.ts';
 import { diskFileOn, type FileCheck, fileCheck } from '../store/disk-folder.ts';
 import type { PageName } from '../store/page-users.ts';
 import {
-  isLeaseValid,
+  type LivenessSources,
   listProcesses,
+  livenessSourcesOf,
   type ProcessRecord,
   readProcesses,
   rosterOn,
@@ -65,10 +66,7 @@ export interface StoreAccess extends WriteAccess {
   growTo(bytes: number): void;
   /** Calls `onWrite` after writes to the store. Returns a stop function, or undefined on failure. */
   watch(onWrite: () => void): (() => void) | undefined;
-  /** Returns true if the roster shows that another process has closed the store or died. */
-  hasExited?(process: number): boolean;
-  /** Returns true if the record of another process shows a lease that has not expired. */
-  hasRenewedLease?(process: number): boolean;
+  readonly liveness: LivenessSources;
   processes(): ProcessRecord[];
   close(): void;
 }
@@ -121,17 +119,7 @@ export async function openStoreAccess(
         }
       },
       watch: (onWrite) => tryWatch(path, onWrite),
-      hasExited: (process) => {
-        let isAlive = true;
-        if (process !== location.process)
-          succeeds(() => (isAlive = roster?.isAlive(process) ?? true));
-        return !isAlive;
-      },
-      hasRenewedLease: (process) => {
-        let records: ProcessRecord[] = [];
-        succeeds(() => (records = roster ? readProcesses(location, roster) : []));
-        return records.some((record) => record.process === process && isLeaseValid(record));
-      },
+      liveness: livenessSourcesOf(location, roster),
       processes: () => (roster ? readProcesses(location, roster) : listProcesses(directory)),
       close,
     };

@@ -94,6 +94,24 @@ interface Store {
   readonly file: FileIdentity;
 }
 
+export interface Clocks {
+  readonly monotonicMs: () => number;
+  readonly wallMs: () => number;
+}
+
+/** The clocks and files from which a thread learns about other processes. Tests can simulate them. */
+export interface LivenessSources extends Clocks {
+  readonly roster: Pick<ProcessRoster, 'isAlive' | 'list' | 'tryRenew' | 'leaseOf'>;
+  /** See ProcessFile.open(). */
+  openFile(process: number): Pick<ProcessFile, 'read' | 'isDisplaced' | 'close'> | undefined;
+}
+
+export const SYSTEM_CLOCKS: Clocks = { monotonicMs, wallMs: () => Date.now() };
+
+export function livenessSourcesOf(store: Store, roster: ProcessRoster): LivenessSources {
+  return { ...SYSTEM_CLOCKS, roster, openFile: (process) => ProcessFile.open(store, process) };
+}
+
 export function processFilePath(directory: string, process: number): string {
   return join(directory, PROCESSES_NAME, `${process}`);
 }
@@ -237,12 +255,6 @@ function unknownRecord(process: number): ProcessRecord {
 /** Returns true if the process has missed its heartbeats. It uses the wall clock, so it is only a hint. */
 export function isFrozen({ writtenAt }: ProcessRecord): boolean {
   return Date.now() - writtenAt > FROZEN_MS;
-}
-
-/** Returns true if both clocks say that the lease has begun and has not expired. */
-export function isLeaseValid({ writtenAt, heartbeatMs, leaseMs }: ProcessRecord): boolean {
-  const agesMs = [Date.now() - writtenAt, monotonicMs() - heartbeatMs];
-  return agesMs.every((ms) => ms >= 0 && ms < leaseMs);
 }
 
 export function statsOf(record: ProcessRecord): ProcessStats {

@@ -93,7 +93,7 @@ export class CheckpointElection {
     if (memory.processes === undefined || this.#turn === undefined) return false;
     const { writer, endMs } = this.#turn;
     if (context.now() >= endMs || isSameProcess(writer, incarnation)) return false;
-    return memory.processes.sessionState(writer, 0) !== 'dead';
+    return this.#client.sessionState(writer, 0) !== 'dead';
   }
 }
 

@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { allocateLog, LogMemory } from '../../../actors/log-memory.ts';
-import { firstIncarnation } from '../../../shared-memory/process-table.ts';
+import { firstIncarnation, type SessionState } from '../../../shared-memory/process-table.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { DEFAULT_TIMES } from '../../log/client-options.ts';
 import type { LogClient } from '../../log/log-client.ts';
@@ -14,35 +14,25 @@ const sessions = suite('sessions');
 const [OWN_PROCESS, OTHER_PROCESS] = [1, 2];
 
 /** Returns the sessions of a thread in a shared store, and a session of another process. */
-function inSharedStore(hasRenewedLease = (): boolean => false) {
+function inSharedStore(sessionState = (): SessionState => 'alive') {
   const memory = new LogMemory(allocateLog({ ...checkOpenOptions({}), isShared: true }));
-  const sharedStore = { hasExited: () => false, hasRenewedLease };
   const incarnation = firstIncarnation(OWN_PROCESS) + 1;
-  const client = { memory, incarnation, times: DEFAULT_TIMES, sharedStore };
+  const client = { memory, incarnation, times: DEFAULT_TIMES, sessionState };
   const own = new Sessions(client as unknown as LogClient, 0, async () => {});
   const other = new OwnSession(memory.views, 1, firstIncarnation(OTHER_PROCESS) + 1, undefined);
-  const list = (...processes: number[]): void =>
-    memory.processes?.setLiveProcesses(
-      new Map(processes.map((process) => [process, undefined])),
-      OTHER_PROCESS,
-    );
-  memory.processes?.raiseNewest(1, OTHER_PROCESS);
-  return { own, other: other.take(), list };
+  return { own, other: other.take() };
 }
 
-sessions('a process that has renewed its lease is alive before the process table lists it', () => {
-  let hasRenewed = false;
-  const { own, other, list } = inSharedStore(() => hasRenewed);
-  list(OWN_PROCESS);
-  assert.ok(own.isDead(other));
-  hasRenewed = true;
-  assert.not(own.isDead(other));
+sessions('the client decides whether a session of another process is dead', () => {
+  for (const state of ['alive', 'ended', 'dead'] as const) {
+    const { own, other } = inSharedStore(() => state);
+    assert.is(own.isDead(other), state === 'dead');
+  }
 });
 
 sessions("another thread's jobs are checked as often as its locks", async () => {
   const [locks, jobs] = (['sessions', 'endedSessions'] as const).map((method) => {
-    const { own, other, list } = inSharedStore();
-    list(OWN_PROCESS, OTHER_PROCESS);
+    const { own, other } = inSharedStore();
     const watched = { own, polls: 0 };
     const none = (): SessionId[] => [];
     const holder = { sessions: none, endedSessions: none, endSession: async () => {} };

@@ -63,7 +63,7 @@ export class Sessions {
   readonly #pollMs: number;
   /** The interval while no session of another thread holds anything. */
   readonly #beatMs: number;
-  readonly #sharedStore: LogClient['sharedStore'];
+  readonly #client: Pick<LogClient, 'sessionState'>;
   #timer: Timer | undefined;
   #timerMs = Infinity;
   #isClosed = false;
@@ -78,7 +78,7 @@ export class Sessions {
     this.#beatMs = memory.capabilities.isRemote
       ? this.#pollMs
       : sessionBeatMs(times.sessionTimeoutMs);
-    this.#sharedStore = client.sharedStore;
+    this.#client = client;
     this.#stalls = sessionStallDetector(memory.views, times.sessionTimeoutMs);
   }
 
@@ -280,15 +280,9 @@ export class Sessions {
     return this.#memory.views.isLive(thread, numberOf(session));
   }
 
-  /** Returns the session's status from the process table, or undefined without etcd or a shared store. */
+  /** Returns the session's status, or undefined unless processes share the log. */
   #publishedStatusOf(session: SessionId): SessionState | undefined {
-    const { processes } = this.#memory;
-    const process = processOf(incarnationOf(session));
-    // The process table may be one heartbeat old. Since then, the process may have exited or resumed.
-    if (this.#sharedStore?.hasExited(process)) return 'dead';
-    const state = processes?.sessionState(incarnationOf(session), numberOf(session));
-    const isUnlisted = state === 'dead' && !processes?.isListed(process);
-    return isUnlisted && this.#sharedStore?.hasRenewedLease(process) ? 'alive' : state;
+    return this.#client.sessionState(incarnationOf(session), numberOf(session));
   }
 
   #threadOf(incarnation: number): ThreadIndex | undefined {

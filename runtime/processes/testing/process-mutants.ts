@@ -5,7 +5,10 @@ const FOLLOWER = 'runtime/processes/store-follower';
 const MEMBER = 'runtime/processes/store-member';
 const CURSOR = 'runtime/store/batch-cursor';
 const RECOVERY = 'runtime/store/store-scanner';
-const OTHER = 'runtime/processes/process-watch';
+const OTHER = 'runtime/processes/process-liveness';
+const WATCH = 'runtime/processes/process-watch';
+const RELIES = /no process relies on a session that counts as dead/;
+const EARLY = /a session that counts as dead|a live writer counts as alive|a held position stays/;
 const REGRESSIONS = 'runtime/processes/testing/simulation/regressions';
 const DAMAGED = /the store is damaged/;
 const LOCK = 'runtime/processes/page-lock';
@@ -94,7 +97,13 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'a process that was frozen misses a forced trim whose batch is overwritten',
     file: 'runtime/store/batch-cursor',
     edits: [['start.first === tail)', 'false)']],
-    seenBy: simulation(/a read sees every trim/, 897_085),
+    seenBy: [REGRESSIONS, /a forced trim whose batch was overwritten/],
+  },
+  {
+    what: 'a joining process expects that its segment has not been reused',
+    file: MEMBER,
+    edits: [['started.length > 0', 'true']],
+    seenBy: [REGRESSIONS, /all reused while it joins/],
   },
   {
     what: 'a header claims that all earlier batches are synced',
@@ -261,13 +270,14 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
   {
     what: 'a stale process file ends a lease that is valid in the roster',
     file: OTHER,
-    edits: [["this.#lease(record.leaseMs) === 'valid'", 'false']],
+    edits: [["this.#lease(process, record.leaseMs) === 'valid'", 'false']],
     seenBy: [OTHER, /whatever its file says/],
+    andBy: simulation(EARLY, 1),
   },
   {
     what: 'a process without a file counts as dead',
     file: OTHER,
-    edits: [["this.#lease(Infinity) === 'expired'", 'true']],
+    edits: [["this.#lease(process, Infinity) === 'expired'", 'true']],
     seenBy: [OTHER, /nothing else is known/],
   },
   {
@@ -275,5 +285,52 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     file: OTHER,
     edits: [['if (before === undefined)', 'if (false)']],
     seenBy: [OTHER, /at the first poll/],
+  },
+  {
+    what: 'a process that has exited is alive until the next heartbeat',
+    file: OTHER,
+    edits: [
+      [
+        'if (!this.#sources.roster.isAlive(process))',
+        'if (!isListed && !this.#sources.roster.isAlive(process))',
+      ],
+    ],
+    seenBy: simulation(/has exited is dead at once/, 1),
+  },
+  {
+    what: 'a process that has resumed is dead until the next heartbeat',
+    file: OTHER,
+    edits: [["reported ?? 'alive'", "reported ?? 'dead'"]],
+    seenBy: simulation(RELIES, 1),
+  },
+  {
+    what: 'a lease never expires',
+    file: OTHER,
+    edits: [['nowMs - renewedMs <= record.leaseMs', 'true']],
+    seenBy: simulation(/the lease of a frozen process expires/, 1),
+  },
+  {
+    what: 'the roster alone ends a lease',
+    file: OTHER,
+    edits: [['nowMs - renewedMs <= record.leaseMs', 'false']],
+    seenBy: simulation(EARLY, 1),
+  },
+  {
+    what: 'a paused thread trusts its test of a lease',
+    file: OTHER,
+    edits: [['Math.abs(wallMs() - nowMs) < FROZEN_MS', 'true']],
+    seenBy: simulation(EARLY, 1),
+  },
+  {
+    what: 'a process keeps its sessions after its lease has expired',
+    file: WATCH,
+    edits: [['if (this.#table.isCutOff())', 'if (false)']],
+    seenBy: simulation(RELIES, 1),
+  },
+  {
+    what: 'a process relies on its lease for longer than it has published',
+    file: WATCH,
+    edits: [['nowMs + record.leaseMs', 'nowMs + 2 * record.leaseMs']],
+    seenBy: simulation(EARLY, 1),
   },
 ];

@@ -6,6 +6,7 @@ import type { Procedure } from '../../../log/procedure.ts';
 import { STORE_NAME } from '../../../store/store-file.ts';
 import { StoreScanner } from '../../../store/store-scanner.ts';
 import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
+import { LEASE_FAULTS } from './simulated-leases.ts';
 import type { MachineThread, SimulatedMachine } from './simulated-machine.ts';
 import { type ClientThread, type ProcessSetup, SimulatedProcess } from './simulated-process.ts';
 import type { StoreHistory } from './store-history.ts';
@@ -70,6 +71,8 @@ export class MachineRun {
       failedWrite: sometimes(sometimes(0.02)),
       failedSync: sometimes(sometimes(0.03)),
     };
+    machine.leases.fault = random.pick([undefined, ...LEASE_FAULTS]);
+    machine.leases.pauseChance = random.pick([0, 0, 0, 0.02]);
     machine.onPoint = (thread, point) => this.#atPoint(thread, point);
     // In some runs, a process may have another lock page, or none.
     const pageNumbers = random.pick([[1], [1], [1, 1, 2], [1, 1, 2, 0]]);
@@ -160,7 +163,7 @@ export class MachineRun {
     const all = [...this.#setup.processes];
     // No process opens the store while the first one does, or while only joining processes are left.
     const isBusy = !all.every(({ isOpen, isJoiningLater }) => isOpen || isJoiningLater);
-    const hasMembers = all.length === 0 || all.some(({ record }) => record.process > 0);
+    const hasMembers = all.length === 0 || all.some(({ number }) => number > 0);
     const mayJoin = all.length < PROCESSES_MAX && !isBusy && hasMembers;
     this.#stepsLeft--;
     if (this.crashed !== undefined) return;
@@ -178,6 +181,7 @@ export class MachineRun {
       if (random.chance(chances.freeze)) return this.#freeze(process);
     }
     if (random.chance(0.3)) process.watch();
+    if (random.chance(0.3)) this.#machine.leases.checkStates(process);
     if (!process.owner.isOnStack) process.owner.runEvents();
     this.#startThread(process);
     this.#runThread(process, random.pick(process.threads));
@@ -272,7 +276,8 @@ export class MachineRun {
 
   #freeze(process: SimulatedProcess): void {
     this.#machine.recorder.trace(`${process.name} freezes`);
-    process.isFrozen = process.wasFrozen = true;
+    process.isFrozen = true;
+    this.#machine.leases.passTime(this.#random.chance(0.2) ? 1 : undefined);
   }
 
   #atPoint(thread: MachineThread, point: string): void {

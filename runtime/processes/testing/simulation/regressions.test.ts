@@ -126,6 +126,7 @@ regressions('a frozen process learns of the trim that has let the file shrink', 
   reader.client.memory.sequencer.raiseWindowMark(cursor.mark);
   const position = cursor.mark - 1;
   frozen.isFrozen = true;
+  setup.machine.leases.passTime();
   appendUntilSegment(9);
   trim(firstTrim);
   // The second trim is then recorded only in the middle of the lowest segment.
@@ -149,6 +150,7 @@ regressions('a frozen process does not read an entry whose trim it can no longer
   client.run(file.trimOne(position), { done: () => {}, failed: () => assert.unreachable() });
   reader.file.trySync();
   frozen.isFrozen = true;
+  setup.machine.leases.passTime();
   while (file.cursor.segmentIndex === 0) appendIn(active);
   const trimMark = file.cursor.mark;
   file.tryWithLock(() => file.writer.writeEmpty({ trimMark }));
@@ -157,6 +159,58 @@ regressions('a frozen process does not read an entry whose trim it can no longer
   while (file.cursor.segmentIndex !== 0) appendIn(active);
   while (file.cursor.segmentIndex === 0) appendIn(active);
   assert.is(contentAt(reader.client, position)[0], TRIMMED);
+});
+
+/** Trims the whole store, and writes batches without positions until the current segment has been reused. */
+function trimAndReuseSegment(active: SimulatedProcess): number {
+  const { file } = active.threads[1];
+  const { cursor, writer } = file;
+  assert.ok(
+    file.tryWithLock(() => writer.writeEmpty({ trimMark: cursor.mark, isTrimForced: true })),
+  );
+  const { mark, segmentIndex } = cursor;
+  active.memory.sequencer.raiseTrimMark(mark);
+  active.watch();
+  for (
+    let [batches, hasLeft] = [0, false];
+    !hasLeft || cursor.segmentIndex !== segmentIndex;
+    batches++
+  ) {
+    assert.ok(batches < 1000, 'the segment is reused');
+    assert.ok(file.tryWithLock(() => writer.writeEmpty({ trimMark: mark })));
+    hasLeft ||= cursor.segmentIndex !== segmentIndex;
+  }
+  return mark;
+}
+
+regressions('a frozen process applies a forced trim whose batch was overwritten', () => {
+  const setup = newSetup(512);
+  const [active, frozen] = [opened(setup), opened(setup)];
+  const reader = frozen.threads[1];
+  const position = appendIn(active);
+  reader.file.trySync();
+  frozen.isFrozen = true;
+  setup.machine.leases.passTime();
+  trimAndReuseSegment(active);
+  assert.ok(reader.file.trySync());
+  assert.is(contentAt(reader.client, position)[0], TRIMMED);
+});
+
+regressions('a process opens a trimmed store whose segments are all reused while it joins', () => {
+  const setup = newSetup(512);
+  const active = opened(setup);
+  appendIn(active);
+  const tail = trimAndReuseSegment(active);
+  const joining = new SimulatedProcess(setup, 'joining');
+  let isReused = false;
+  setup.machine.onPoint = (thread, point) => {
+    if (isReused || thread !== joining.owner || point !== 'the return of a sync') return;
+    isReused = true;
+    trimAndReuseSegment(active);
+  };
+  joining.open(1);
+  assert.ok(isReused);
+  assert.is(appendIn(joining), tail);
 });
 
 regressions('a stream has the retained entries that a later process has never seen', () => {
@@ -245,7 +299,7 @@ regressions('a process that is recorded late does not lower the next process num
   const [older, newer] = openedOnFullDisk(setup, 2);
   assert.equal([appendIn(newer), appendIn(older)], [0, 1]);
   newer.kill();
-  assert.is(opened(setup).record.process, newer.record.process + 1, 'no number is issued twice');
+  assert.is(opened(setup).number, newer.number + 1, 'no number is issued twice');
 });
 
 regressions('junk is durable before a running process appends after it', () => {

@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import { runSeeds } from '../../../../actors/simulation/simulate-seeds.ts';
 import { amount, IS_LONG } from '../../../../shared-memory/testing/amounts.ts';
 import { simulateSharedHandOver, simulateSharedStore } from './shared-simulation.ts';
+import { LEASE_FAULTS } from './simulated-leases.ts';
 
 const SEEDS = amount('SEEDS', { short: 20, long: 300 });
 const HAND_OVER_SEEDS = amount('SEEDS', { short: 6, long: 150 });
@@ -18,6 +19,8 @@ const HAPPENED = [
   'batch reserved',
   'locked under an exemption',
   'position trimmed',
+  'lease expired',
+  ...LEASE_FAULTS,
   'interrupted at read',
   'interrupted at the rest of a write',
   'interrupted at a new segment',
@@ -55,16 +58,6 @@ simulation(`upholds its guarantees during hand-overs in ${HAND_OVER_SEEDS} seeds
   const run = { name: 'shared hand-over', file: import.meta.url, run: simulateSharedHandOver };
   const rare = IS_LONG ? ['stand-in was running', 'thread died after the hand-over'] : [];
   runSeeds({ ...run, count: HAND_OVER_SEEDS }).expectMarks(['thread took over', ...rare]);
-});
-
-simulation('opens a trimmed store whose segments are all reused while the process joins', () => {
-  const run = { name: 'shared store', file: import.meta.url, run: simulateSharedStore };
-  runSeeds({ ...run, from: 259_823, count: 1 });
-});
-
-simulation('applies a forced trim whose batch was overwritten while the process was frozen', () => {
-  const run = { name: 'shared hand-over', file: import.meta.url, run: simulateSharedHandOver };
-  runSeeds({ ...run, from: 897_085, count: 1 });
 });
 
 simulation.run();

@@ -10,6 +10,7 @@ import { assert } from '../../../../shared-memory/assert.ts';
 import type { OpenFile } from '../../../store/file-system.ts';
 import { STORE_NAME } from '../../../store/store-file.ts';
 import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
+import { SimulatedLeases } from './simulated-leases.ts';
 import { SimulatedLocks } from './simulated-locks.ts';
 
 /** How many threads can be interrupted at once. */
@@ -89,6 +90,7 @@ export class SimulatedMachine {
   /** Chooses the lock page of a new process. With 0, each of its threads has a private page. */
   pageNumberFor: () => number = () => 1;
   readonly locks = new SimulatedLocks(this);
+  readonly leases: SimulatedLeases;
   readonly #threads: MachineThread[] = [];
   #depth = 0;
 
@@ -96,6 +98,7 @@ export class SimulatedMachine {
     this.disk = disk;
     this.random = random;
     this.recorder = recorder;
+    this.leases = new SimulatedLeases(random.fork('leases'), (name) => recorder.mark(name));
   }
 
   newThread(name: string): MachineThread {

@@ -1,6 +1,6 @@
 /**
  * A process of the simulated machine: its own memory, an owner that joins and leaves, a maintainer, storage
- * units and clients. All of them run the production code. Only watch() is a model, of process-watch.ts.
+ * units and clients. All of them run the production code.
  */
 import type { Actor } from '../../../../actors/actor.ts';
 import { clientActor, hostIndexOf, unitActor } from '../../../../actors/actor-ids.ts';
@@ -64,14 +64,14 @@ export class SimulatedProcess {
   readonly owner: MachineThread;
   /** The maintainer's thread, followed by the application's threads. Empty until the process has joined. */
   readonly threads: ClientThread[] = [];
-  /** The fields of the process's record. The number is 0 until the record has been written. */
-  readonly record = { process: 0, trimMark: 0 };
+  /** The process number, or 0 until the process has entered the roster. */
+  number = 0;
   isOpen = false;
   /** Set if the process is not the first. It then lets other processes open the store meanwhile. */
   isJoiningLater = false;
-  /** Whether the process is frozen and its lease has expired, and whether that has ever happened. */
   isFrozen = false;
-  wasFrozen = false;
+  /** Whether other processes have ever been allowed to stop retaining history for this process. */
+  mayHaveExpired = false;
   readonly #setup: ProcessSetup;
   readonly #buffers;
   readonly #actors = new Map<ActorId, { thread: MachineThread; receive(message: Message): void }>();
@@ -102,7 +102,7 @@ export class SimulatedProcess {
   /** Opens the store in the order of shared-store.ts. Call it on the owner's thread. */
   open(clients: number): void {
     const { machine, shape, processes } = this.#setup;
-    const { memory, owner, record } = this;
+    const { memory, owner } = this;
     const store = { file: machine.fileOf(owner), shape };
     const parts = {
       store,
@@ -111,9 +111,10 @@ export class SimulatedProcess {
       now: () => machine.nowMs,
     };
     const register = (threads: number, trimMark: number): number => {
-      const taken = new Set([...processes].map((other) => other.record.process));
-      return Object.assign(record, { process: nextProcessNumber(threads, taken), trimMark })
-        .process;
+      const taken = new Set([...processes].map((other) => other.number));
+      this.number = nextProcessNumber(threads, taken);
+      machine.leases.enter(this, trimMark);
+      return this.number;
     };
     const isFirst = processes.size === 0;
     processes.add(this);
@@ -130,7 +131,7 @@ export class SimulatedProcess {
     }
     const member = new StoreMember(parts);
     const { cursor } = member;
-    const numberOf = () => record.process || register(cursor.last.threads, cursor.last.trimMark);
+    const numberOf = () => this.number || register(cursor.last.threads, cursor.last.trimMark);
     this.isJoiningLater = !isFirst;
     for (let attempts = 1; !member.tryJoin(numberOf); attempts++) {
       // The holder of the lock may be interrupted by this thread, so waiting can be in vain.
@@ -140,7 +141,7 @@ export class SimulatedProcess {
       owner.checkAlive();
     }
     if (!isFirst) fillFrom(store, memory, member.contents());
-    setProcessNumber(memory, record.process, isFirst ? 0 : cursor.last.number);
+    setProcessNumber(memory, this.number, isFirst ? 0 : cursor.last.number);
     this.#member = member;
     this.watch();
     this.#startThreads(clients);
@@ -155,9 +156,7 @@ export class SimulatedProcess {
     this.isOpen = false;
     for (const { thread } of this.threads) thread.isDead = true;
     if (!member.beginLeaving()) return;
-    member.tryLeave(() =>
-      [...this.#setup.processes].some((p) => p !== this && p.record.process > 0),
-    );
+    member.tryLeave(() => [...this.#setup.processes].some((p) => p !== this && p.number > 0));
     member.sync();
   }
 
@@ -166,6 +165,7 @@ export class SimulatedProcess {
     this.owner.isDead = true;
     for (const { thread } of this.threads) thread.isDead = true;
     this.#setup.processes.delete(this);
+    this.#setup.machine.leases.leave(this);
   }
 
   /** The maintainer, until a thread has taken over. It cannot die without its process. */
@@ -211,17 +211,7 @@ export class SimulatedProcess {
 
   /** Publishes this process's trim mark, and reads the records of the other processes. */
   watch(): void {
-    const { processes: table, sequencer, storeProgress } = this.memory;
-    this.record.trimMark = sequencer.trimMark();
-    const records = [...this.#setup.processes]
-      .filter(({ record, isFrozen }) => record.process > 0 && !isFrozen)
-      .map(({ record }) => record);
-    const marks = records.map(({ trimMark }) => trimMark);
-    storeProgress?.setRetainedFrom(Math.min(this.record.trimMark, ...marks));
-    table?.setLiveProcesses(
-      new Map(records.map(({ process }) => [process, undefined])),
-      table.newest(),
-    );
+    this.#setup.machine.leases.round(this);
   }
 
   #startThreads(clients: number): void {
@@ -327,6 +317,7 @@ export class SimulatedProcess {
       ...machine.locks.accessOf(thread, { file, shape }, this.#pageNumber),
       growTo: file.growTo,
       watch: () => undefined,
+      liveness: machine.leases.sources,
       processes: () => [],
       close: () => file.close(),
     };

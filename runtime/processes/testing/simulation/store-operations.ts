@@ -219,11 +219,11 @@ export class StoreOperations {
     const hasSyncFailed = client.memory.storeProgress?.hasSyncFailed();
     this.#history.checkRead(position, text, this.#trimMark, before, hasSyncFailed);
     const isHeld = this.#trimMark <= Math.max(hold, this.#history.trims.forced);
-    assert(isHeld || this.#process.wasFrozen, `a held position stays readable: hold=${hold}`);
-    for (const { record, wasFrozen } of this.#setup.processes) {
-      if (writer === 0 || record.process !== processOf(writer) || wasFrozen) continue;
+    assert(isHeld || this.#process.mayHaveExpired, `a held position stays readable: hold=${hold}`);
+    for (const { number, mayHaveExpired } of this.#setup.processes) {
+      if (writer === 0 || number !== processOf(writer) || mayHaveExpired) continue;
       const state = client.memory.processes?.sessionState(writer, 0);
-      assert(state === 'alive', `a live writer counts as alive: process=${record.process}`);
+      assert(state === 'alive', `a live writer counts as alive: process=${number}`);
     }
     return text;
   }

@@ -2,10 +2,15 @@ import { closeSync, fstatSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import {
+  allocateProcessTable,
+  firstIncarnation,
+  ProcessTable,
+} from '../../shared-memory/process-table.ts';
 import { monotonicMs } from '../../shared-memory/real-time.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
-import { ProcessFile, rosterOn } from '../store/process-files.ts';
-import { OtherProcess } from './process-watch.ts';
+import { livenessSourcesOf, ProcessFile, rosterOn } from '../store/process-files.ts';
+import { currentSessionState, ProcessLiveness } from './process-liveness.ts';
 
 const NUMBER = 7;
 const LEASE_MS = 600_000;
@@ -13,7 +18,7 @@ const LEASE_MS = 600_000;
 const AGES_MS = { fresh: 0, old: 2 * LEASE_MS, ahead: -2 * LEASE_MS };
 type Heartbeat = keyof typeof AGES_MS | 'missing';
 
-const otherProcess = suite('process watch');
+const otherProcess = suite('process liveness');
 
 /** Publishes the two copies of a heartbeat, and returns what a new process concludes from them. */
 function observe(inRecord: Heartbeat | 'foreign', inRoster: Heartbeat, hasLeft = false) {
@@ -21,7 +26,8 @@ function observe(inRecord: Heartbeat | 'foreign', inRoster: Heartbeat, hasLeft =
   const [own, watching] = [0, 1].map(() => openSync(join(directory, 'log'), 'a+'));
   const store = { directory, file: fstatSync(own, { bigint: true }) };
   const roster = rosterOn(own);
-  const other = new OtherProcess(store, NUMBER, rosterOn(watching));
+  const sources = livenessSourcesOf(store, rosterOn(watching));
+  const liveness = new ProcessLiveness(sources);
   try {
     roster.tryEnter(NUMBER, 0);
     if (inRoster !== 'missing') roster.tryRenew(NUMBER, Date.now() - AGES_MS[inRoster] + LEASE_MS);
@@ -35,9 +41,13 @@ function observe(inRecord: Heartbeat | 'foreign', inRoster: Heartbeat, hasLeft =
       written.close();
     }
     if (hasLeft) roster.close();
-    return { state: other.poll(), trimMark: other.trimMark };
+    const state = liveness.stateOf(NUMBER);
+    const emptyTable = new ProcessTable(allocateProcessTable());
+    const ofSession = currentSessionState(sources, emptyTable, firstIncarnation(NUMBER) + 1, 0);
+    assert.is(ofSession, state === 'alive' ? 'alive' : 'dead', 'sessions follow the same rule');
+    return { state, trimMark: liveness.trimMarkOf(NUMBER) };
   } finally {
-    other.close();
+    liveness.close();
     for (const descriptor of [own, watching]) closeSync(descriptor);
   }
 }
