@@ -5,13 +5,14 @@
  *    0 +---------------------------------------------------------------+
  *      | the last batch that may record a trim of a single position:   |  any thread that writes or
  *      |   its number (64 bit) · trimsEnd() (64 bit)                   |  applies batches
- *   16 | 1 + descriptor, or 0 if closed · store id · segment bytes     |  the owner
+ *   16 | markedBatch() (64 bit)                                        |  any thread that syncs
+ *   24 | 1 + descriptor, or 0 if closed · store id · segment bytes     |  the owner
  *      +---------------------------------------------------------------+
  */
 import { SHARED_FILE_OFFSET } from './sequencer-layout.ts';
 import { LONG_BYTES, loadLong, raiseLong } from './words.ts';
 
-const [TRIMS_BATCH, TRIMS_END, LONGS] = [0, 1, 2];
+const [TRIMS_BATCH, TRIMS_END, MARKED_BATCH, LONGS] = [0, 1, 2, 3];
 const [DESCRIPTOR, STORE_ID, SEGMENT_BYTES, WORDS] = [0, 1, 2, 3];
 
 export class SharedFile {
@@ -67,5 +68,15 @@ export class SharedFile {
   /** Returns a position above every position that the file records as trimmed individually. */
   trimsEnd(): number {
     return loadLong(this.#longs, TRIMS_END);
+  }
+
+  /** Returns the highest durable mark that this process has read from, or written to, the file's header. */
+  markedBatch(): number {
+    return loadLong(this.#longs, MARKED_BATCH);
+  }
+
+  /** Call it AFTER the header has the mark. */
+  raiseMarkedBatch(number: number): void {
+    raiseLong(this.#longs, MARKED_BATCH, number);
   }
 }

@@ -85,6 +85,7 @@ export class JournalStep {
       const written = this.writer.write(batch, head, beginsSegment);
       // Check BEFORE the batch is acknowledged.
       if (!this.#isCurrentFile(this.writer.file)) throw new StoreReplaced();
+      if (!this.#marks.isIntact(sharedFile)) throw new StoreReplaced();
       return written;
     });
     if (this.batches.trimmed > 0) sharedFile.recordTrims(this.writer.end.number, first);
@@ -105,11 +106,13 @@ export class JournalStep {
    */
   markDurable(isFinal = false): void {
     const { writer } = this;
+    const { sharedFile } = this.#client.memory;
     const [{ number }, ms] = [writer.end, this.#client.context.now()];
     if (this.isMarked || (!isFinal && ms < this.#marked.ms + MARK_MS)) return;
     this.#client.outsideFlight(() => {
-      if (!this.#marks.load().isIntact() || !writer.isLastBatchInFile()) throw new StoreReplaced();
-      this.#marks.raiseDurable(writer.file, number);
+      if (!this.#marks.isIntact(sharedFile) || !writer.isLastBatchInFile())
+        throw new StoreReplaced();
+      this.#marks.raiseDurable(writer.file, sharedFile, number);
     });
     this.#marked = { number, ms };
   }

@@ -16,6 +16,7 @@
 import { footprintMax, type LogMemory } from '../../actors/log-memory.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
+import type { SharedFile } from '../../shared-memory/shared-file.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
 import { BATCH_HEADER_BYTES, END_MARK_BYTES, UNSYNCED_MAX } from '../store/batch.ts';
@@ -77,7 +78,7 @@ export class StoreWriter {
     assert(WINDOW <= UNSYNCED_MAX, 'a header can count all unsynced batches of the window');
     this.#parts = parts;
     this.#progress = storeProgress;
-    this.health = new StoreHealth(parts.store, storeProgress);
+    this.health = new StoreHealth(parts.store, storeProgress, parts.memory.sharedFile);
     this.#window = Math.min(WINDOW, WINDOW_SLOTS_SHARE * parts.memory.unit(0).slots.count);
     this.batch = new BatchWriter(BATCH_HEADER_BYTES + footprintMax(sizes));
   }
@@ -345,8 +346,10 @@ class StoreHealth {
   readonly #store: StoreFile;
   readonly #progress: StoreProgress;
   readonly #marks: HeaderMarks;
+  readonly #sharedFile: SharedFile;
 
-  constructor(store: StoreFile, progress: StoreProgress) {
+  constructor(store: StoreFile, progress: StoreProgress, sharedFile: SharedFile) {
+    this.#sharedFile = sharedFile;
     this.#store = store;
     this.#progress = progress;
     this.#marks = new HeaderMarks(store.file, store.shape.id);
@@ -367,22 +370,23 @@ class StoreHealth {
       throw error;
     }
     // Check AFTER the sync, which may have waited for the sync that failed.
-    if (!marks.load().isIntact()) throw new StoreReplaced();
+    if (!marks.isIntact(this.#sharedFile)) throw new StoreReplaced();
     if (progress.hasSyncFailed() || marks.get(Mark.FAILED_SYNCS) !== progress.failedSyncs()) {
       const error = new Error('EIO: an earlier sync of the store has failed');
       throw Object.assign(error, { code: 'EIO', syscall: 'fdatasync' });
     }
   }
 
-  /** Whether the file's durable mark is below the batch `number`, and can be raised. */
+  /** Whether the file's durable mark is below the batch `number`, and can be raised. Throws StoreReplaced. */
   isUnmarked(number: number): boolean {
-    return this.#marks.load().isWritable && this.#marks.get(Mark.DURABLE) < number;
+    if (!this.#marks.isIntact(this.#sharedFile)) throw new StoreReplaced();
+    return this.#marks.isWritable && this.#marks.get(Mark.DURABLE) < number;
   }
 
   /** See HeaderMarks.raiseDurable(). Needs the write lock. Throws system errors and StoreReplaced. */
   markDurable(number: number, last = number): void {
-    if (!this.#marks.load().isIntact()) throw new StoreReplaced();
-    this.#marks.raiseDurable(this.#store.file, number, last);
+    if (!this.#marks.isIntact(this.#sharedFile)) throw new StoreReplaced();
+    this.#marks.raiseDurable(this.#store.file, this.#sharedFile, number, last);
   }
 
   /**

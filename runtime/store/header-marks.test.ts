@@ -1,6 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { allocateSequencer } from '../../shared-memory/sequencer-memory.ts';
+import { SharedFile } from '../../shared-memory/shared-file.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { writeFully } from './file-system.ts';
 import { HeaderMarks, Mark, writeMark } from './header-marks.ts';
@@ -28,7 +30,8 @@ function newStore() {
     writer.write(batch, { trimMark, threads: 0, window: 1 }, beginsSegment);
   };
   const scan = () => new StoreScanner(file, STORE_NAME, SHAPE).scan();
-  return { disk, file, writer, write, scan, marks: new HeaderMarks(file, SHAPE.id) };
+  const shared = new SharedFile(allocateSequencer({ backpointers: 4, streamsMax: 1 }));
+  return { disk, file, shared, writer, write, scan, marks: new HeaderMarks(file, SHAPE.id) };
 }
 
 headerMarks(
@@ -50,7 +53,7 @@ headerMarks(
 
 headerMarks('a mark that is torn at any byte proves nothing, and the store opens', () => {
   for (let bytes = 1; bytes < MARK_BYTES; bytes++) {
-    const { disk, file, marks } = newStore();
+    const { disk, file, shared, marks } = newStore();
     const before = disk.contents(STORE_NAME).subarray(Mark.DURABLE + bytes, SECTOR_BYTES);
     writeMark(file, Mark.DURABLE, 7);
     writeFully(file, before, Mark.DURABLE + bytes);
@@ -58,9 +61,9 @@ headerMarks('a mark that is torn at any byte proves nothing, and the store opens
     upgradeFormat(file);
     assert.equal(readHeader(file, STORE_NAME).shape, SHAPE);
     // Another process may have seen a higher number than this one knows to be durable.
-    marks.load().raiseDurable(file, 6, 7);
+    marks.load().raiseDurable(file, shared, 6, 7);
     assert.is(marks.load().get(Mark.DURABLE), 0);
-    marks.raiseDurable(file, 7, 7);
+    marks.raiseDurable(file, shared, 7, 7);
     assert.is(marks.load().get(Mark.DURABLE), 7);
   }
 });
@@ -88,6 +91,28 @@ headerMarks('without a mark, later batches reveal the stale start of a reused se
   assert.is(writer.segments.index, 0, 'the first segment has been reused');
   writeFully(file, stale, SHAPE_BYTES);
   assert.throws(scan, /the store is damaged/);
+});
+
+headerMarks('a new writer notices a mark below what another writer has written or read', () => {
+  const { file, shared, marks } = newStore();
+  const isIntactWith = (number: number): boolean => {
+    writeMark(file, Mark.DURABLE, number);
+    return new HeaderMarks(file, SHAPE.id).isIntact(shared);
+  };
+  marks.load().raiseDurable(file, shared, 5);
+  assert.equal([4, 5, 7, 6].map(isIntactWith), [false, true, true, false]);
+});
+
+headerMarks('a mark that another thread raises during the check is not an older copy', () => {
+  const { file, shared, marks } = newStore();
+  const overtaken = new HeaderMarks(file, SHAPE.id);
+  const load = overtaken.load.bind(overtaken);
+  overtaken.load = () => {
+    load();
+    marks.load().raiseDurable(file, shared, 5);
+    return overtaken;
+  };
+  assert.ok(overtaken.isIntact(shared));
 });
 
 headerMarks.run();

@@ -15,6 +15,7 @@
  * contains it unchanged, so a mark is written without the block's checksum. A torn mark counts as 0.
  */
 import { crc32 } from 'node:zlib';
+import type { SharedFile } from '../../shared-memory/shared-file.ts';
 import { isFull, type OpenFile, type ReadableFile, writeFully } from './file-system.ts';
 
 /** The file offsets of the marks. */
@@ -42,8 +43,6 @@ export class HeaderMarks {
   readonly #file: ReadableFile;
   readonly #id: Buffer;
   readonly #sector = Buffer.alloc(SECTOR_BYTES);
-  /** The highest durable mark that isIntact() has seen, or that raiseDurable() has written. */
-  #highest = 0;
 
   constructor(file: ReadableFile, id: number) {
     this.#file = file;
@@ -68,17 +67,24 @@ export class HeaderMarks {
    * Raises the durable mark of `file` to `number`. Call it with the write lock, AFTER isIntact().
    * @param last The number of the store's last batch. A torn mark may have been as high as that.
    */
-  raiseDurable(file: OpenFile, number: number, last = number): void {
+  raiseDurable(file: OpenFile, shared: SharedFile, number: number, last = number): void {
     const lowest = (decode(this.#sector, Mark.DURABLE) ?? last - 1) + 1;
     if (!this.isWritable || number < lowest) return;
-    if (writeMark(file, Mark.DURABLE, number)) this.#highest = number;
+    if (writeMark(file, Mark.DURABLE, number)) shared.raiseMarkedBatch(number);
   }
 
-  /** Returns false if another file, or an older copy of this one, has overwritten the header. */
-  isIntact(): boolean {
-    const durable = decode(this.#sector, Mark.DURABLE) ?? this.#highest;
-    if (durable < this.#highest) return false;
-    this.#highest = durable;
+  /**
+   * Loads the marks, and returns false if another file, or an older copy of this one, has overwritten the
+   * header. It compares with what the whole process has seen. Otherwise a writer that has seen less would
+   * raise the mark of the older copy, and hide it from the other writers.
+   */
+  isIntact(shared: SharedFile): boolean {
+    // Read this BEFORE the header, because another thread may raise both in between.
+    const highest = shared.markedBatch();
+    this.load();
+    const durable = decode(this.#sector, Mark.DURABLE) ?? highest;
+    if (durable < highest) return false;
+    shared.raiseMarkedBatch(durable);
     return this.#sector.includes(this.#id);
   }
 }

@@ -258,6 +258,12 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     seenBy: ['runtime/store/header-marks', /the loss of a marked batch/],
   },
   {
+    what: 'a writer does not share the durable mark that it has written',
+    file: 'runtime/store/header-marks',
+    edits: [['shared.raiseMarkedBatch(number)', '']],
+    seenBy: ['runtime/store/header-marks', /FAIL.*a new writer notices/],
+  },
+  {
     what: 'recovery does not search a free segment for later batches',
     file: 'runtime/store/store-scanner',
     edits: [['if (!isClosed)', 'if (false)']],

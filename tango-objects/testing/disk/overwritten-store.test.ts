@@ -7,7 +7,7 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 30_000;
 const CHANGES = 20;
@@ -97,8 +97,13 @@ for (const processes of [false, true]) {
       for (let key = 0; key < older.length / 4000; key++) await orders.set(key, 'x'.repeat(8000));
       const headerOf = (bytes: Buffer): Buffer => bytes.subarray(0, BLOCK_BYTES);
       await until('a later mark', () => !headerOf(readFileSync(path)).equals(headerOf(older)));
+      // Wait for the last mark, because a mark that is being written could replace the copy's mark.
+      const { sharedFile, storeProgress, writeLock } = viewsOf(tango).client.memory;
+      const attached = await (await logs.attach(tango)).map('orders');
+      const last = (): number => storeProgress?.durableBatch() ?? writeLock.end.number;
+      await until('the last mark', () => sharedFile.markedBatch() >= last());
       overwrite(older);
-      await until('a rejection', async () => (await codeOf(() => orders.set(0, 0))) !== 'none');
+      assert.is(await codeOf(() => attached.setSync(0, 0)), 'ERR_DISK_FAILED');
       assert.is(await codeOf(() => orders.set(0, 0)), 'ERR_DISK_FAILED');
     },
   );
