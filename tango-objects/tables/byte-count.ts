@@ -18,7 +18,7 @@ export class ByteCount {
   readonly #shapes = new Set<string>();
   #lastNames: readonly string[] = [];
   /** The objects of the current entry. An object that occurs again is stored as a reference. */
-  readonly #seen = new Set<object>();
+  #seen = new Set<object>();
 
   /** @param enough Counting may stop at this many bytes. */
   constructor(enough: number) {
@@ -35,7 +35,8 @@ export class ByteCount {
       this.bytes += stored.contentBytes;
       return;
     }
-    if (this.#seen.size > 0) this.#seen.clear();
+    // clear() would allocate in V8's old generation once the set has been promoted.
+    if (this.#seen.size > 0) this.#seen = new Set();
     this.#add(key, false);
     this.#add(contentOf(stored), true);
   }
