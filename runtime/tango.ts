@@ -331,8 +331,9 @@ export class Tango implements AsyncDisposable {
   }
 
   /**
-   * Shrinks a store to its data, and leaves no deleted or overwritten value in its file. It removes all
-   * history, even what feeds and snapshots need. See docs/operations/store-tools.md#vacuum.
+   * Shrinks a store to its data, and leaves no deleted, overwritten or expired value in its file. It
+   * waits a few seconds for feeds that are advancing, and then removes all history, even what feeds and
+   * snapshots need. See docs/operations/store-tools.md#vacuum.
    *
    * @throws `ERR_UNSUPPORTED` if the log has entries from `log.append`, which would be lost.
    * @throws `ERR_TIMEOUT` if a transaction, a backup or another process keeps the old entries in use.

@@ -1,7 +1,10 @@
 /** Appends entries from within a procedure. */
+import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
-import type { LogAccess } from './log-access.ts';
+import type { Completion } from './deferred.ts';
+import type { AppendRequest, LogAccess } from './log-access.ts';
 import type { Position, StreamId } from './log-entry.ts';
+import { pinsOf } from './pins.ts';
 import { type Procedure, pause } from './procedure.ts';
 
 /** The interval at which a procedure checks whether its appends have completed. */
@@ -20,11 +23,17 @@ export class EntryAppends {
   readonly #client: LogAccess;
   readonly urgent: boolean;
   readonly #concurrencyMax: number;
+  readonly #copiedAt: Position | undefined;
   #pending = 0;
   #failure: { readonly error: unknown } | undefined;
 
-  /** @param urgent See AppendRequest.urgent. */
-  constructor(client: LogAccess, urgent = true) {
+  /**
+   * @param urgent See AppendRequest.urgent.
+   * @param copiedAt Set if the entries hold a copy of the data at this position. They are rejected with
+   *   ERR_TRIMMED once it is trimmed, so that they cannot bring back erased values (protocol.md#vacuum).
+   */
+  constructor(client: LogAccess, urgent = true, copiedAt?: Position) {
+    this.#copiedAt = copiedAt;
     this.#client = client;
     this.urgent = urgent;
     // A local append has no network latency to hide, so one at a time is enough.
@@ -54,7 +63,10 @@ export class EntryAppends {
         this.#failure ??= { error };
       },
     };
-    this.#client.append(payload, streams, this.urgent, completion, kind);
+    const { urgent } = this;
+    if (this.#copiedAt === undefined)
+      this.#client.append(payload, streams, urgent, completion, kind);
+    else appendCopy(this.#client, { payload, streams, urgent, kind }, this.#copiedAt, completion);
     while (this.#pending >= this.#concurrencyMax) yield* pause(POLL_MS);
     if (this.#failure !== undefined) yield* this.end();
   }
@@ -63,6 +75,38 @@ export class EntryAppends {
   *end(): Procedure<void> {
     while (this.#pending > 0) yield* pause(POLL_MS);
     if (this.#failure !== undefined) throw this.#failure.error;
+  }
+}
+
+function appendCopy(
+  client: LogAccess,
+  entry: AppendRequest,
+  copiedAt: Position,
+  { done, failed }: Completion<Position>,
+): void {
+  const { sequencer, storeProgress } = client.memory;
+  const check = (): void => {
+    if (Math.max(sequencer.trimMark(), storeProgress?.trimMark() ?? 0) <= copiedAt) return;
+    const text = `a newer checkpoint has replaced the data that was being copied: position=${copiedAt}`;
+    throw new TangoError('ERR_TRIMMED', text, { position: copiedAt });
+  };
+  const pins = pinsOf(client)?.copies;
+  const unpinning =
+    <T>(settle: (result: T) => void) =>
+    (result: T): void => {
+      pins?.remove(copiedAt);
+      settle(result);
+    };
+  const completion = { done: unpinning(done), failed: unpinning(failed) };
+  // Pin BEFORE the check. A vacuum trims first and reads the pins afterwards, so one side sees the other.
+  pins?.add(copiedAt);
+  try {
+    check();
+    // A shared store checks again under its write lock, because a vacuum sees no pins of other processes.
+    if (client.upstream?.sharedStore) client.upstream.sharedStore.append(entry, completion, check);
+    else client.append(entry.payload, entry.streams, entry.urgent, completion, entry.kind);
+  } catch (error) {
+    completion.failed(error);
   }
 }
 

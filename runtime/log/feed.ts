@@ -12,7 +12,7 @@ import { beginWait } from './endless-waits.ts';
 import type { LogClient } from './log-client.ts';
 import type { Position } from './log-entry.ts';
 import { isClosing } from './open-state.ts';
-import { type Pin, pinLog } from './pins.ts';
+import { type Pin, pinLog, pinsOf } from './pins.ts';
 import { timeSliced } from './time-slices.ts';
 import { WaitingCalls } from './waiting-calls.ts';
 
@@ -111,6 +111,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   readonly #bounds: FeedBounds;
   readonly #source: FeedSource<T>;
   readonly #pin: Pin;
+  readonly #progress: FeedProgress;
   readonly #readLimit = { limit: 0 };
   readonly #delivered = this.#deliver();
   /** Unregisters the wait from beginWait(). It is set while there is nothing to deliver. */
@@ -123,6 +124,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     this.#bounds = bounds;
     this.#source = source;
     this.#pin = pinLog(client, this, source.position, bounds.signal);
+    this.#progress = new FeedProgress(client, source);
   }
 
   get hasEnded(): boolean {
@@ -156,6 +158,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   #end(): void {
     this.#readLimit.limit = -1;
     this.#pin.release();
+    this.#progress.end();
     this.#stopWaiting();
   }
 
@@ -184,6 +187,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
   async *#deliver(): AsyncGenerator<T, undefined, undefined> {
     const { to, isDurableOnly, signal, checkOpen } = this.#bounds;
     try {
+      this.#progress.onRead();
       while (this.#client.sharedStore?.trySync() === false) await yieldToEventLoop();
       const end = to === undefined ? Number.POSITIVE_INFINITY : Math.min(to, this.#client.tail());
       while (this.#readLimit.limit >= 0) {
@@ -191,14 +195,17 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
         checkOpen();
         const limit = isDurableOnly ? Math.min(end, durableTail(this.#client)) : end;
         this.#readLimit.limit = limit;
+        this.#progress.onRead();
         const next = await unlessAborted(this.#source.next(this.#readLimit), signal);
         this.#pin.advance(this.#source.position);
         if (next !== undefined) {
           this.#stopWaiting();
+          this.#progress.onDelivery();
           yield next;
         } else if (limit >= end) return;
         else if (this.#readLimit.limit >= 0) {
           checkCanBecomeDurable(this.#client);
+          this.#progress.onRead();
           await this.#pause(limit);
         }
       }
@@ -209,6 +216,68 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     } finally {
       this.#end();
     }
+  }
+}
+
+/** A feed's position is published at this interval, so that an item costs no write to shared memory. */
+const PUBLISH_MS = 20;
+/** A feed is no longer advancing once its consumer has not asked for an item for this long. */
+const STALLED_MS = 2000;
+
+/** Publishes the position of a feed for as long as the feed is advancing (protocol.md#vacuum). */
+class FeedProgress {
+  readonly #client: LogClient;
+  readonly #source: { readonly position: Position };
+  #published: Position | undefined;
+  /** Whether the consumer has received an item, and has not yet asked for the next item. */
+  #isDelivered = false;
+  /** When the timer first found the consumer busy with that item. */
+  #busySinceMs: number | undefined;
+  #cancelTimer: (() => void) | undefined;
+  #hasEnded = false;
+
+  constructor(client: LogClient, source: { readonly position: Position }) {
+    this.#client = client;
+    this.#source = source;
+  }
+
+  /** Call when the feed begins to read, or to wait for entries. */
+  onRead(): void {
+    if (this.#hasEnded) return;
+    this.#isDelivered = false;
+    this.#busySinceMs = undefined;
+    const { position } = this.#source;
+    if (this.#published === undefined) this.#publish(position);
+    else if (this.#published !== position) this.#schedule();
+  }
+
+  onDelivery(): void {
+    this.#isDelivered = true;
+    if (!this.#hasEnded) this.#schedule();
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.#cancelTimer?.();
+    this.#publish(undefined);
+  }
+
+  #schedule(): void {
+    this.#cancelTimer ??= wakeAfter(PUBLISH_MS, () => {
+      this.#cancelTimer = undefined;
+      const nowMs = this.#client.context.now();
+      const isStalled = this.#isDelivered && nowMs - (this.#busySinceMs ??= nowMs) > STALLED_MS;
+      this.#publish(isStalled ? undefined : this.#source.position);
+      if (this.#isDelivered && !isStalled) this.#schedule();
+    });
+  }
+
+  #publish(position: Position | undefined): void {
+    const pins = pinsOf(this.#client)?.feeds;
+    // Add FIRST, so that the log is never unpinned in between.
+    if (position !== undefined) pins?.add(position);
+    if (this.#published !== undefined) pins?.remove(this.#published);
+    this.#published = position;
   }
 }
 

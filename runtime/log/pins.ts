@@ -2,9 +2,11 @@
  * Pins mark the positions that a thread's open feeds and snapshots still need. The thread publishes its
  * lowest pin (view-table.ts), and automatic trims stop there unless the log runs out of space. Only a log
  * with an explicit `historyBytes` has pins: otherwise a forgotten feed would make the log grow without bound.
+ *
+ * Every log also has two kinds of short-lived pins, for which a vacuum waits (PinKind).
  */
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
-import type { ViewTable } from '../../shared-memory/view-table.ts';
+import { PinKind, type ViewTable } from '../../shared-memory/view-table.ts';
 import { whenAborted } from './abort.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
@@ -18,18 +20,29 @@ export interface Pin {
 
 const NO_PIN: Pin = { advance: () => {}, release: () => {} };
 
-const pinsByClient = new WeakMap<LogAccess, ThreadPins>();
+type ClientPins = Readonly<Record<'history' | 'feeds' | 'copies', ThreadPins>>;
 
-/** Call when a thread joins the log. Clears the pin of the previous thread with that index. */
+const pinsByClient = new WeakMap<LogAccess, ClientPins>();
+
+/** Call when a thread joins the log. Clears the pins of the previous thread with that index. */
 export function openPins(client: LogAccess, thread: ThreadIndex): void {
-  const { sizes, views } = client.memory;
-  if (sizes.historyBytes !== undefined) pinsByClient.set(client, new ThreadPins(views, thread));
+  const { views } = client.memory;
+  pinsByClient.set(client, {
+    history: new ThreadPins(views, thread, PinKind.HISTORY),
+    feeds: new ThreadPins(views, thread, PinKind.FEED),
+    copies: new ThreadPins(views, thread, PinKind.COPY),
+  });
 }
 
 /** Call when the thread leaves, BEFORE its index can have another tenant. */
 export function closePins(client: LogAccess): void {
-  pinsByClient.get(client)?.close();
+  for (const pins of Object.values(pinsOf(client) ?? {})) pins.close();
   pinsByClient.delete(client);
+}
+
+/** Returns the pins of the client's thread, or undefined if the thread has left. */
+export function pinsOf(client: LogAccess): ClientPins | undefined {
+  return pinsByClient.get(client);
 }
 
 /**
@@ -42,8 +55,9 @@ export function pinLog(
   position: Position,
   signal?: AbortSignal,
 ): Pin {
-  const pins = pinsByClient.get(client);
-  if (pins === undefined || signal?.aborted) return NO_PIN;
+  const pins = pinsByClient.get(client)?.history;
+  if (pins === undefined || client.memory.sizes.historyBytes === undefined || signal?.aborted)
+    return NO_PIN;
   // Other processes retain history only for a process whose heartbeats arrive.
   if (client.memory.sizes.isShared) client.startJournal();
   return new OpenPin(pins, reader, position, signal);
@@ -87,7 +101,9 @@ class OpenPin implements Pin {
   }
 }
 
-class ThreadPins {
+/** The pins of one kind in one thread. */
+export class ThreadPins {
+  readonly #kind: PinKind;
   readonly #thread: ThreadIndex;
   /** The number of pins at each position. Feeds that keep up with the log share a few positions. */
   readonly #counts = new Map<Position, number>();
@@ -95,7 +111,8 @@ class ThreadPins {
   #table: ViewTable | undefined;
   #lowest: Position = Infinity;
 
-  constructor(table: ViewTable, thread: ThreadIndex) {
+  constructor(table: ViewTable, thread: ThreadIndex, kind: PinKind) {
+    this.#kind = kind;
     this.#table = table;
     this.#thread = thread;
     this.#publish(Infinity);
@@ -123,6 +140,6 @@ class ThreadPins {
 
   #publish(lowest: Position): void {
     this.#lowest = lowest;
-    this.#table?.pin(this.#thread, lowest);
+    this.#table?.pin(this.#thread, lowest, this.#kind);
   }
 }

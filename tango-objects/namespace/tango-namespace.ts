@@ -15,6 +15,7 @@ import {
   FREES_UNKNOWN,
   GROWTH_OF,
   overwriteGrowth,
+  SESSION_ENDS,
   TYPICAL_POSITION,
 } from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
@@ -425,6 +426,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   /** @internal */
   protected [ELEMENT_COUNT](): number {
     return this.#tree.size;
+  }
+
+  /** @internal */
+  protected [SESSION_ENDS](): [SessionId, Operation][] {
+    return Array.from(this.#tree.owners(), (session) => [session, [END_SESSION, session, true]]);
   }
 
   /** Needs no copy, because nodes are replaced and never mutated. */

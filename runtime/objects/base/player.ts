@@ -61,4 +61,6 @@ export interface Player {
   nextDeadline?(): number;
   /** Returns up to `count` updates, each of which expires one entry whose deadline is at most `now`. */
   dueUpdates?(now: number, count: number): Update[];
+  /** Returns each session that owns data, with the operation that ends it once its thread is dead. */
+  sessionEnds?(): [session: number, operation: unknown][];
 }

@@ -45,6 +45,7 @@ import {
   FREES_UNKNOWN,
   GROWTH_OF,
   NEXT_DEADLINE,
+  SESSION_ENDS,
   type SizeHooks,
 } from './state-growth.ts';
 import type { Steps, TableRestoring } from './table-state.ts';
@@ -109,6 +110,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
       count: () => hooks[ELEMENT_COUNT]?.(),
       nextDeadline: () => hooks[NEXT_DEADLINE]?.() ?? Number.POSITIVE_INFINITY,
       dueUpdates: (now, count) => dueUpdates(hooks, binding.id, now, count),
+      sessionEnds: () => hooks[SESSION_ENDS]?.() ?? [],
       failure: () => this.#failure,
       fail: (error) => {
         this.#failure ??= error;

@@ -37,6 +37,8 @@ export const ELEMENT_COUNT = Symbol();
 export const NEXT_DEADLINE = Symbol();
 /** @internal */
 export const DUE_OPERATIONS = Symbol();
+/** @internal */
+export const SESSION_ENDS = Symbol();
 
 /**
  * The earlier updates in the same entry that remove data under the same key: their number, and the bytes that
@@ -54,6 +56,7 @@ export interface SizeHooks {
   [ELEMENT_COUNT]?(): number;
   [NEXT_DEADLINE]?(): number;
   [DUE_OPERATIONS]?(now: number, count: number): [key: unknown, operation: unknown][];
+  [SESSION_ENDS]?(): [session: number, operation: unknown][];
 }
 
 /**

@@ -34,7 +34,7 @@ import {
 import { type BatchRecord, type Mark, type ObjectId, RecordKind } from '../records/record.ts';
 import { type CheckpointElection, overtakenError } from './checkpoint-election.ts';
 import type { Companions } from './companions.ts';
-import type { RecordAppender } from './record-appender.ts';
+import { RecordAppender } from './record-appender.ts';
 import { Relocation } from './relocation.ts';
 import type { CheckpointContext, StateEncoder } from './state-encoder.ts';
 import type { StateOffers } from './state-offers.ts';
@@ -105,7 +105,7 @@ export class CheckpointRun {
     // Give up if another thread has taken over, since it writes the same states.
     const writer = client.memory.views.owner(AdvisoryLock.CHECKPOINT);
     if (writer !== client.incarnation) throw overtakenError(covered);
-    const sections = yield* appender.states(encoder.states);
+    const sections = yield* new RecordAppender(client, covered).states(encoder.states);
     for (const [object, section] of offered) {
       if (!encoder.states.has(object)) sections.push(section);
     }
@@ -189,7 +189,9 @@ export class CheckpointRun {
   /** Relocates the values that views refer to, so that their old locations can be trimmed. */
   *#relocate(companion: Playback): Procedure<void> {
     const { client, playback } = this.#context;
-    const { appender, companions, lastStateBytes } = this.#tools;
+    const { companions, lastStateBytes } = this.#tools;
+    const { position } = companion.players.size > 0 ? companion : playback;
+    const appender = new RecordAppender(client, position);
     const relocation = new Relocation(client, playback.loader, appender, lastStateBytes());
     const catchUp = (): Procedure<void> => companions.catchUp(companion);
     this.#relocated = yield* relocation.run(companions.views(companion), client.tail(), catchUp);

@@ -43,6 +43,7 @@ const OVERTAKEN_MAX = 10;
 export class Checkpointer {
   readonly offers: StateOffers;
   readonly turns: CheckpointElection;
+  readonly companions: Companions;
   readonly #context: CheckpointContext;
   readonly #tools: CheckpointTools;
   /** The checkpoint that this thread is writing. */
@@ -63,10 +64,11 @@ export class Checkpointer {
     this.#context = context;
     this.turns = new CheckpointElection(context.client, appender);
     this.offers = new StateOffers(context, appender);
+    this.companions = new Companions(context, encoder);
     this.#tools = {
       encoder,
       appender,
-      companions: new Companions(context, encoder),
+      companions: this.companions,
       offers: this.offers,
       turns: this.turns,
       nextMarkNumber: () => ++this.#markNumber,

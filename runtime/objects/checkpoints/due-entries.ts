@@ -1,11 +1,13 @@
 /**
- * Expires the map entries that are due, so that they do not count against the data quota. The commits are
- * appended directly: the regular sweep would queue behind the change that is waiting for this expiry. This
- * upholds protocol.md#limit.
+ * Expires the entries that are due, so that they do not count against the data quota (protocol.md#limit) or
+ * survive a vacuum (protocol.md#vacuum). The commits are appended directly: the regular sweep covers only
+ * open objects, and would queue behind the change that is waiting for this expiry.
  */
 import type { Playback } from '../playback/playback.ts';
 import type { LogClient, Procedure } from '../records/log.ts';
 import { type Commit, RecordKind, streamOf } from '../records/record.ts';
+import { updateOf } from '../records/record-writer.ts';
+import type { Sessions } from '../sessions/sessions.ts';
 import { RecordAppender } from './record-appender.ts';
 
 /** Bounds a commit, which is built and played in one slice (life-cycles.md#general-design-decisions). */
@@ -28,6 +30,7 @@ export function* expireDue(client: LogClient, playback: Playback, now: number): 
       ];
       if (updates.length === 0) break;
       wasDue = true;
+      const deadline = player.nextDeadline?.();
       const reads = updates.map(({ keys: [key] }) => ({ object, key }));
       const commit: Commit = {
         kind: RecordKind.COMMIT,
@@ -39,9 +42,26 @@ export function* expireDue(client: LogClient, playback: Playback, now: number): 
       yield* appender.record(commit, [streamOf(object)]);
       yield* playback.playTo(client.tail());
       const hasShrunk = (player.count?.() ?? 0) < count;
-      aborts = hasShrunk ? 0 : aborts + 1;
+      // The count also reflects concurrent additions, and a job can outlive its result.
+      aborts = hasShrunk || player.nextDeadline?.() !== deadline ? 0 : aborts + 1;
       if (hasShrunk) client.memory.usage.track(growth, 0);
     }
   }
   return wasDue;
+}
+
+/** Deletes the data that belongs to the sessions of dead threads, such as ephemeral nodes. */
+export function* endDeadSessions(
+  client: LogClient,
+  playback: Playback,
+  sessions: Pick<Sessions, 'isDead'>,
+): Procedure<void> {
+  const appender = new RecordAppender(client);
+  for (const [object, player] of [...playback.players]) {
+    for (const [session, operation] of player.sessionEnds?.() ?? []) {
+      if (!sessions.isDead(session)) continue;
+      const update = updateOf(object, [], operation, () => 1);
+      yield* appender.record(update, [streamOf(object)]);
+    }
+  }
 }

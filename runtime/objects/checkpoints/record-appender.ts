@@ -43,12 +43,15 @@ const LARGE_BYTES = BATCH_HEADER_BYTES + 1 + 8 + 4 + 4;
 
 export class RecordAppender {
   readonly #client: LogClient;
+  readonly #copiedAt: Position | undefined;
   /**
    * The buffer for the current part. It can be reused, because a part is copied before anything else runs.
    */
   #part = new Uint8Array(0);
 
-  constructor(client: LogClient) {
+  /** @param copiedAt Required for records that copy the data of views. See EntryAppends. */
+  constructor(client: LogClient, copiedAt?: Position) {
+    this.#copiedAt = copiedAt;
     this.#client = client;
   }
 
@@ -83,7 +86,7 @@ export class RecordAppender {
 
   /** Appends one entry. Throws ERR_ENTRY_TOO_LARGE. */
   *append(records: readonly BatchRecord[], streams: readonly StreamId[]): Procedure<Position> {
-    const appends = new EntryAppends(this.#client);
+    const appends = new EntryAppends(this.#client, true, this.#copiedAt);
     const positions: Position[] = [];
     yield* this.#add(appends, records, streams, positions);
     yield* appends.end();
@@ -93,7 +96,7 @@ export class RecordAppender {
   /** Appends bytes as parts for a later record, and returns their positions. The first is the lowest. */
   *parts(pieces: Iterable<Uint8Array>, urgent = true): Procedure<Position[]> {
     const parts: Position[] = [];
-    const appends = new EntryAppends(this.#client, urgent);
+    const appends = new EntryAppends(this.#client, urgent, this.#copiedAt);
     const timeSlice = new TimeSlice(this.#client.context);
     for (const part of this.#cut(pieces)) {
       yield* this.#add(appends, [part], [], parts);
@@ -108,7 +111,7 @@ export class RecordAppender {
    * Appends the states of objects as parts, which may land in any order. Returns a section for each state.
    */
   *states(states: ReadonlyMap<ObjectId, EncodedState>): Procedure<Section[]> {
-    const appends = new EntryAppends(this.#client);
+    const appends = new EntryAppends(this.#client, true, this.#copiedAt);
     const timeSlice = new TimeSlice(this.#client.context);
     const sections: Section[] = [];
     for (const [object, { length: bytes, digest, lowest, pieces }] of states) {

@@ -18,7 +18,7 @@ import type { Player } from '../base/player.ts';
 import { type Position, type Procedure, pause } from '../records/log.ts';
 import { type ObjectId, RecordKind } from '../records/record.ts';
 import { decodeValue, encodeValue } from '../values/value-codec.ts';
-import type { RecordAppender } from './record-appender.ts';
+import { RecordAppender } from './record-appender.ts';
 import { type CheckpointContext, StateEncoder } from './state-encoder.ts';
 
 /** The most objects whose states can be requested, because their list has to fit in an entry. */
@@ -122,7 +122,8 @@ export class StateOffers {
     // Yield first, so that the work does not run inside the playback pass that reached the mark.
     yield* pause(0);
     yield* this.#encoder.encode();
-    const sections = yield* this.#appender.states(this.#encoder.states);
+    const appender = new RecordAppender(this.#context.client, mark + 1);
+    const sections = yield* appender.states(this.#encoder.states);
     const list = yield* this.#appender.parts([encodeValue(sections, LIST_DESCRIPTION)]);
     if (list.length === 1)
       this.#context.client.memory.views.offer(this.#context.link.thread, mark, list[0]);

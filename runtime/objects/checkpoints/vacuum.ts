@@ -1,10 +1,15 @@
 /**
  * Implements `tango.vacuum()` (protocol.md#vacuum):
  *
- *   begin a new segment ──▶ checkpoint ──▶ trim all older segments ──▶ shrink and erase the file
+ *   expire ──▶ begin a new segment ──▶ checkpoint ──▶ wait for feeds ──▶ trim ──▶ shrink and erase the file
+ *
+ * Another thread may have copied a value before its deletion, and append the copy to the new segment. The
+ * trim stops such appends (EntryAppends). If there may have been any, a second pass erases them.
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
+import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
+import { FEED_WAIT_MS_MAX, PinKind } from '../../../shared-memory/view-table.ts';
 import { NO_DIGEST } from '../base/object-state.ts';
 import { lastSections } from '../playback/checkpoints-in-log.ts';
 import {
@@ -18,13 +23,19 @@ import {
   TimeSlice,
   tryEraseFile,
 } from '../records/log.ts';
+import { type BatchRecord, isRelocation, RecordKind } from '../records/record.ts';
+import { unlessTrimmed } from '../records/trimmed-range.ts';
+import type { Sessions } from '../sessions/sessions.ts';
+import type { Checkpointer } from './checkpointer.ts';
+import { endDeadSessions, expireDue } from './due-entries.ts';
 import type { HistoryTrimmer } from './history-trimmer.ts';
 import { replacedTo } from './replaced-range.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 
 /** How long a transaction, a backup or another process may keep the old entries in use. */
 const WAIT_MS_MAX = 6000;
-const FIRST_PAUSE_MS = 5;
+/** The pause between two attempts doubles within these bounds. */
+const [PAUSE_MS, PAUSE_MS_MAX] = [2, 100];
 /** A second checkpoint is needed if a concurrent transaction depends on the entries before the first. */
 const CHECKPOINTS_MAX = 2;
 
@@ -37,47 +48,168 @@ export interface VacuumResult {
   readonly skipped: readonly string[];
 }
 
-export function* vacuum(
-  { client, playback, directory, lowestHold }: CheckpointContext,
-  compaction: { checkpoint(): Procedure<Position>; readonly history: HistoryTrimmer },
-): Procedure<VacuumResult> {
-  const start = client.tail();
-  yield* refuseRawEntries(client, 0, start);
-  yield* splitFile(client, start);
-  // The new segment begins at or below this position.
-  const split = client.tail();
-  let [checked, checkpoints, endMs] = [start, 0, 0];
-  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs *= 2) {
-    // A checkpoint cannot replace what is held, and would only enlarge the file.
-    const isNeeded = lowestHold() >= split && (yield* replacedTo(client, playback.loader)) < split;
-    if (isNeeded && checkpoints++ < CHECKPOINTS_MAX) yield* compaction.checkpoint();
-    const replaced = yield* replacedTo(client, playback.loader);
-    yield* refuseRawEntries(client, checked, replaced);
-    checked = Math.max(checked, replaced);
-    yield* compaction.history.forget(replaced);
-    if (yield* tryEraseFile(client, start)) break;
-    endMs ||= client.context.now() + WAIT_MS_MAX;
-    if (client.context.now() + pauseMs > endMs) throw inUseError();
-    yield* pause(pauseMs);
-  }
+export interface VacuumContext extends CheckpointContext {
+  readonly checkpointer: Checkpointer;
+  readonly sessions: Pick<Sessions, 'isDead'>;
+  /** Returns the time by which entries expire. */
+  readonly now: () => number;
+}
+
+interface Compactor {
+  readonly history: HistoryTrimmer;
+  writeCheckpoint(): Procedure<Position>;
+}
+
+export function* vacuum(context: VacuumContext, compaction: Compactor): Procedure<VacuumResult> {
+  const { client, playback, directory, checkpointer, lowestHold } = context;
+  const now = context.now();
+  const pass = new VacuumPass(context, compaction);
+  yield* pass.refuseRawEntries(client.tail());
+  const expiry = new Backoff(client);
+  while (!(yield* unlessTrimmed(tryExpire(context, now)))) yield* expiry.pause();
+  const deletedBelow = client.tail();
+  // Wait for the work that is known to be in progress. That includes all copies that this thread has made.
+  yield* checkpointer.waitUntilIdle();
+  const backoff = new Backoff(client);
+  while (checkpointer.offers.isOffering || lowestHold() < deletedBelow) yield* backoff.pause();
+  if (yield* pass.run(deletedBelow)) yield* pass.run();
   const sections = [...(yield* lastSections(client, playback.loader)).values()];
   const skipped = sections.filter(({ digest }) => digest === NO_DIGEST);
   return { skipped: skipped.flatMap(({ object }) => directory.currentName(object) ?? []) };
 }
 
-/** Throws ERR_UNSUPPORTED if an entry from `log.append` is in the range. No checkpoint would preserve it. */
-function* refuseRawEntries(client: LogClient, from: Position, end: Position): Procedure<void> {
-  const lookup = new PositionReader(client);
-  const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
-  const isRaw = (position: Position) =>
-    lookup.read(position, ({ kind }) => kind === EntryKind.APPLICATION);
-  const first = Math.max(from, client.memory.sequencer.trimMark());
-  for (let position = first; position < end; position++) {
+/** Deletes what is due at `now` in all objects, open or not. Returns false if some of it remains. */
+function* tryExpire(
+  { client, playback, checkpointer: { companions }, sessions }: VacuumContext,
+  now: number,
+): Procedure<boolean> {
+  yield* playback.playTo(client.tail());
+  const companion = yield* companions.open(companions.missing(), playback.position);
+  for (const views of [playback, companion]) {
+    yield* expireDue(client, views, now);
+    yield* endDeadSessions(client, views, sessions);
+  }
+  return [...companions.views(companion)].every(([, view]) => !view.dueUpdates?.(now, 1).length);
+}
+
+/** Replaces the log with a checkpoint, and erases the rest of the file. */
+class VacuumPass {
+  readonly #context: VacuumContext;
+  readonly #compaction: Compactor;
+  /** The log has no entry from `log.append` below this position. */
+  #checkedTo: Position = 0;
+
+  constructor(context: VacuumContext, compaction: Compactor) {
+    this.#context = context;
+    this.#compaction = compaction;
+  }
+
+  /** Returns true if the file may have received a copy of a value that was deleted below `deletedBelow`. */
+  *run(deletedBelow?: Position): Procedure<boolean> {
+    const context = this.#context;
+    const { client, playback, lowestHold } = context;
+    const start = client.tail();
+    yield* splitFile(client, start);
+    // The new segment begins at or below this position.
+    const split = client.tail();
+    let [checkpoints, replaced, searchedTo, hasCopies] = [0, 0, start, false];
+    function* searchForCopies(): Procedure<void> {
+      if (deletedBelow === undefined || !client.memory.capabilities.hasDurableMark) return;
+      const end = client.tail();
+      hasCopies ||=
+        (yield* unlessTrimmed(mayHaveCopies(context, searchedTo, end, deletedBelow))) ?? true;
+      searchedTo = end;
+    }
+    for (let backoff = new Backoff(client); ; yield* backoff.pause()) {
+      if (replaced < split) {
+        // A checkpoint cannot replace what is held, and would only enlarge the file.
+        const isNeeded =
+          lowestHold() >= split && (yield* replacedTo(client, playback.loader)) < split;
+        if (isNeeded && checkpoints++ < CHECKPOINTS_MAX) yield* this.#compaction.writeCheckpoint();
+        const before = replaced;
+        replaced = yield* replacedTo(client, playback.loader);
+        yield* this.refuseRawEntries(replaced);
+        // Search BEFORE the trim: a trimmed entry cannot be read, but may stay in the new segment.
+        yield* searchForCopies();
+        if (replaced > before) {
+          yield* waitForFeeds(client, replaced);
+          backoff = new Backoff(client);
+        }
+      }
+      yield* this.#compaction.history.forget(replaced);
+      if ((yield* tryEraseFile(client, start)) && lowestPin(client, PinKind.COPY) >= start) break;
+    }
+    yield* searchForCopies();
+    return hasCopies;
+  }
+
+  /** Throws ERR_UNSUPPORTED if an entry from `log.append` is below `end`. No checkpoint would preserve it. */
+  *refuseRawEntries(end: Position): Procedure<void> {
+    const { client } = this.#context;
+    const lookup = new PositionReader(client);
+    const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
+    const isRaw = (position: Position) =>
+      lookup.read(position, ({ kind }) => kind === EntryKind.APPLICATION);
+    const first = Math.max(this.#checkedTo, client.memory.sequencer.trimMark());
+    for (let position = first; position < end; position++) {
+      if (timeSlice.isOver()) yield* timeSlice.next();
+      if (isRaw(position) === 'undecided') yield* fillPosition(client, position);
+      if (isRaw(position) !== true) continue;
+      const text = `the log has entries from log.append, which a vacuum would remove: position=${position}`;
+      throw new TangoError('ERR_UNSUPPORTED', `${text}; remove them with tango.forget() first`);
+    }
+    this.#checkedTo = Math.max(this.#checkedTo, end);
+  }
+}
+
+/** Whether the range has an entry of another thread that may repeat data from below `deletedBelow`. */
+function* mayHaveCopies(
+  { client, playback }: VacuumContext,
+  from: Position,
+  end: Position,
+  deletedBelow: Position,
+): Procedure<boolean> {
+  const mayBeCopy = (record: BatchRecord): boolean =>
+    record.kind === RecordKind.PART ||
+    (record.kind === RecordKind.UPDATE && isRelocation(record)) ||
+    (record.kind === RecordKind.COMMIT && record.snapshot < deletedBelow);
+  const timeSlice = new TimeSlice(client.context);
+  for (let position = from; position < end; position++) {
     if (timeSlice.isOver()) yield* timeSlice.next();
-    if (isRaw(position) === 'undecided') yield* fillPosition(client, position);
-    if (isRaw(position) !== true) continue;
-    const text = `the log has entries from log.append, which a vacuum would remove: position=${position}`;
-    throw new TangoError('ERR_UNSUPPORTED', `${text}; remove them with tango.forget() first`);
+    const batch = yield* playback.loader.load(position);
+    if (typeof batch === 'string' || batch.writer === client.incarnation) continue;
+    if (batch.records.some(mayBeCopy)) return true;
+  }
+  return false;
+}
+
+/** Lets this process's advancing feeds reach `position`. Other processes defer the trim for their feeds. */
+function* waitForFeeds(client: LogClient, position: Position): Procedure<void> {
+  const endMs = client.context.now() + FEED_WAIT_MS_MAX;
+  while (lowestPin(client, PinKind.FEED) < position && client.context.now() < endMs)
+    yield* pause(PAUSE_MS);
+}
+
+function lowestPin({ memory: { threads, views } }: LogClient, kind: PinKind): Position {
+  const isAlive = (thread: number): boolean => threads.state(thread) === ThreadState.ALIVE;
+  return views.lowestPin(threads.count, isAlive, kind);
+}
+
+/** Pauses between attempts. Throws ERR_TIMEOUT once WAIT_MS_MAX has passed since the first pause. */
+class Backoff {
+  #pauseMs = PAUSE_MS;
+  #endMs: number | undefined;
+  readonly #client: LogClient;
+
+  constructor(client: LogClient) {
+    this.#client = client;
+  }
+
+  *pause(): Procedure<void> {
+    const nowMs = this.#client.context.now();
+    if (nowMs > (this.#endMs ??= nowMs + WAIT_MS_MAX)) throw inUseError();
+    yield* pause(this.#pauseMs);
+    this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
   }
 }
 

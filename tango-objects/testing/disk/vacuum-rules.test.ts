@@ -3,7 +3,12 @@
 import { rejects } from 'node:assert';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
+import { until } from '../../../shared-memory/testing/within.ts';
+import { AdvisoryLock, PinKind } from '../../../shared-memory/view-table.ts';
+import { open, type Tango } from '../../tango.ts';
+import { Peer } from '../processes/peer.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20, entryBytesMax: 64 * 1024 });
@@ -30,6 +35,143 @@ test('writes no checkpoint while an old position is held, and then gives up', as
   const vacuumed = tango.vacuum();
   holds.release(0);
   await vacuumed;
+});
+
+/** Starts a checkpoint, and delays its first append of a secret. Resolves to the function that resumes it. */
+async function stalledCheckpoint(tango: Tango): Promise<() => Promise<unknown>> {
+  const { client } = viewsOf(tango);
+  const target = client.sharedStore ?? client;
+  const append = target.append.bind(target);
+  let resume: (() => void) | undefined;
+  target.append = (entry: Uint8Array | { payload: Uint8Array }, ...rest: unknown[]): void => {
+    const payload = Buffer.from('payload' in entry ? entry.payload : entry);
+    const copy = 'payload' in entry ? { ...entry, payload } : payload;
+    const send = (): void => Reflect.apply(append, undefined, [copy, ...rest]);
+    if (resume === undefined && payload.includes(SECRET)) resume = send;
+    else send();
+  };
+  const written = tango.checkpoint();
+  await until('the checkpoint appends a secret', () => resume !== undefined);
+  return () => {
+    resume!();
+    return written;
+  };
+}
+
+/** Opens a map whose secrets fill several entries of a checkpoint. */
+async function secretsIn(tango: Tango, options = {}) {
+  const map = await tango.map('map', options);
+  await Promise.all([1, 2, 3, 4].map((key) => map.set(key, SECRET.repeat(8000))));
+  return map;
+}
+
+test('erases what an earlier checkpoint of this thread is still writing', async () => {
+  const tango = await logs.openWithThreads({ directory: logs.directory });
+  const map = await secretsIn(tango);
+  const resume = await stalledCheckpoint(tango);
+  await map.clear();
+  await Promise.all([tango.vacuum(), sleep(50).then(resume)]);
+  assert.not(fileOf().includes(SECRET));
+});
+
+for (const [what, options] of Object.entries({ states: {}, relocations: { values: 'log' } })) {
+  test(`erases the ${what} of a thread whose checkpoint was taken over`, async () => {
+    const tango = await logs.openWithThreads({ directory: logs.directory });
+    const map = await secretsIn(tango, options);
+    const resume = await stalledCheckpoint(await logs.attach(tango));
+    const { views, sequencer } = viewsOf(tango).client.memory;
+    views.unlock(AdvisoryLock.CHECKPOINT, views.owner(AdvisoryLock.CHECKPOINT));
+    await map.clear();
+    const vacuumed = tango.vacuum();
+    await until('the first pass', () => sequencer.trimMark() > 0 && !fileOf().includes(SECRET));
+    await Promise.all([vacuumed, sleep(100).then(resume)]);
+    await tango.flush();
+    assert.not(fileOf().includes(SECRET));
+  });
+}
+
+test('rejects the copies that another process appends after the vacuum', async () => {
+  const options = { directory: logs.directory, processes: true };
+  const tango = await logs.openWithThreads(options);
+  const map = await secretsIn(tango, { values: 'log' });
+  const peer = await logs.addPeer(Peer.inProcess()).open(options);
+  const resume = await stalledCheckpoint(tango);
+  await map.clear();
+  await peer.run(({ tango }) => tango.vacuum());
+  await resume();
+  assert.not(fileOf().includes(SECRET));
+});
+
+test('writes one checkpoint if no other thread has copied anything', async () => {
+  const tango = await logs.openWithThreads({ directory: logs.directory });
+  await secretsIn(tango, { values: 'log' });
+  await tango.vacuum();
+  assert.is(viewsOf(tango).client.memory.counters.sumOf('checkpoints'), 1);
+});
+
+test('erases what has expired while the store was closed, in objects that are not open', async () => {
+  const peer = await logs.addPeer(Peer.inProcess()).open({ directory: logs.directory });
+  await peer.run(async ({ tango }, secret) => {
+    const past = Date.now() - 60_000;
+    Date.now = () => past;
+    const maps = [tango.map('map'), tango.sortedMap('sorted'), tango.map('log', { values: 'log' })];
+    for (const map of await Promise.all(maps)) {
+      await Promise.all(
+        Array.from({ length: 300 }, (_, i) => map.set(secret + i, secret, { ttlMs: 1000 })),
+      );
+      await map.set('later', 1, { ttlMs: 3_600_000 });
+    }
+    const jobs = await tango.jobs('jobs');
+    void jobs.work(() => secret);
+    await jobs.result(await jobs.add(secret, { keepMs: 1000 }));
+    await (await tango.namespace('nodes')).create('/node', secret, { ephemeral: true });
+  }, SECRET);
+  await peer.kill();
+  const tango = logs.add(await open({ directory: logs.directory }));
+  const live = await tango.namespace('live');
+  await live.create('/node', 1, { ephemeral: true });
+  await tango.vacuum();
+  assert.not(fileOf().includes(SECRET));
+  assert.equal([...(await tango.map('map')).keys()], ['later']);
+  assert.ok(live.exists('/node'));
+});
+
+/** Checks that a slow feed of `reader` delivers all changes that precede a vacuum. */
+async function checkSlowFeed(tango: Tango, reader: Peer): Promise<void> {
+  const map = await tango.map('map');
+  const delivered = reader.run(async ({ tango, report }) => {
+    const feed = tango.changes({ objects: ['map'] });
+    let count = 0;
+    report('started');
+    for await (const _change of feed) {
+      if (++count === 10) break;
+      await new Promise((resolve) => setTimeout(resolve, 40));
+    }
+    return count;
+  });
+  await reader.reported();
+  for (let i = 0; i < 10; i++) await map.set(1, i);
+  assert.equal(await Promise.all([delivered, tango.vacuum()]), [10, { skipped: [] }]);
+}
+
+test('waits for a feed of another thread', async () => {
+  const tango = await logs.openWithThreads();
+  await checkSlowFeed(tango, await logs.attachThread(tango));
+});
+
+test('stops waiting for a feed whose consumer has stalled', async () => {
+  const tango = await logs.open();
+  const map = await tango.map('map');
+  const feed = tango.changes()[Symbol.asyncIterator]();
+  for (const value of [1, 2]) await map.set(1, value);
+  await feed.next();
+  await tango.vacuum();
+  const { views, threads } = viewsOf(tango).client.memory;
+  assert.is(
+    views.lowestPin(threads.count, () => true, PinKind.FEED),
+    Infinity,
+  );
+  await rejects(feed.next(), { code: 'ERR_TRIMMED' });
 });
 
 test('refuses to remove entries from log.append', async () => {

@@ -54,6 +54,36 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
     seenBy: ['tango-objects/testing/disk/vacuum-rules', 'the segment that is being written'],
   },
   {
+    what: 'a vacuum begins while its thread writes a checkpoint',
+    file: 'runtime/objects/checkpoints/vacuum',
+    edits: [['yield* checkpointer.waitUntilIdle();', '']],
+    seenBy: ['tango-objects/testing/disk/vacuum-rules', 'is still writing'],
+  },
+  {
+    what: 'a vacuum makes no second pass',
+    file: 'runtime/objects/checkpoints/vacuum',
+    edits: [['return hasCopies;', 'return false;']],
+    seenBy: ['tango-objects/testing/disk/vacuum-rules', 'taken over'],
+  },
+  {
+    what: 'a vacuum ignores a copy that is in flight',
+    file: 'runtime/objects/checkpoints/vacuum',
+    edits: [['PinKind.COPY) >= start', 'PinKind.COPY) >= 0']],
+    seenBy: ['tango-objects/testing/disk/vacuum-rules', 'taken over'],
+  },
+  {
+    what: 'a copy of old data is appended after a vacuum',
+    file: 'runtime/log/append-entry',
+    edits: [['completion, check)', 'completion)']],
+    seenBy: ['tango-objects/testing/disk/vacuum-rules', 'rejects the copies'],
+  },
+  {
+    what: 'a vacuum does not wait for feeds',
+    file: 'runtime/objects/checkpoints/vacuum',
+    edits: [['yield* waitForFeeds(client, replaced);', '']],
+    seenBy: ['tango-objects/testing/disk/vacuum-rules', 'feed of another thread'],
+  },
+  {
     what: 'a value gets a shape whose property names are in another order',
     file: 'tango-objects/tables/table-writer',
     edits: [['hasPrefix(bytes, start, prefixOf(names))', 'true']],
