@@ -73,6 +73,20 @@ function stopWriting(peer: Peer): Promise<number> {
   });
 }
 
+/** Stops the peer while no page is exempt. An exemption can still begin after the last change. */
+async function stopWithoutExemption(peer: Peer): Promise<void> {
+  const mark = () => fs.readFileSync(join(shared.directory, 'log')).subarray(464, 476);
+  const hasNoExemption = (): boolean => mark().every((byte) => byte === 0x0a);
+  for (let isStopped = false; !isStopped; ) {
+    await until('the exemption has ended', hasNoExemption);
+    // Check again WITH the write lock, without which the mark cannot change.
+    await shared.withWriteLock(async () => {
+      isStopped = hasNoExemption();
+      if (isStopped) await peer.stop();
+    });
+  }
+}
+
 linuxTest('reads and changes need no read and no lock of the system', async () => {
   const [tango] = await shared.openBoth(LATER);
   const map = await tango.map<string, number>('map');
@@ -155,9 +169,7 @@ for (const [kind, start] of Object.entries(OUTSIDERS)) {
       const insider = await shared.openPeer(LATER);
       await startWriting(insider);
       const count = await stopWriting(insider);
-      const exemption = () => fs.readFileSync(join(shared.directory, 'log')).subarray(464, 476);
-      await until('the exemption has ended', () => exemption().every((byte) => byte === 0x0a));
-      await shared.stopOutsideWrite(insider);
+      await within(WAIT_MS_MAX, 'an idle store', stopWithoutExemption(insider));
       const outsider = await openOutsider();
       const update = outsider.run(async ({ tango }) =>
         (await tango.map<string, number>('map')).update('n', (n = 0) => n + 1),
