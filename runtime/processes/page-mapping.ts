@@ -10,7 +10,8 @@ import { randomInt } from 'node:crypto';
 import { isMainThread } from 'node:worker_threads';
 import { requirePackage } from '../../actors/start-thread.ts';
 import { LOCK_PAGE_BYTES, LockPage } from '../../shared-memory/lock-page.ts';
-import { PAGE_NUMBER_END, type PageName } from '../store/page-users.ts';
+import type { PageName } from '../store/page-users.ts';
+import { probeSystemCalls } from '../store/system-call-filter.ts';
 
 const [IPC_PRIVATE, IPC_RMID, SHM_REMAP, OWNER_ONLY] = [0, 0, 0o40000, 0o600];
 /** PROT_READ and PROT_WRITE; MAP_PRIVATE, MAP_FIXED and MAP_ANONYMOUS. */
@@ -36,15 +37,17 @@ type Calls = Record<'shmget' | 'shmat' | 'shmctl' | 'shmdt' | 'memcpy' | 'mmap',
 /** Null if this thread cannot map pages. */
 let loaded: Calls | null | undefined;
 
+/** Returns whether this thread can map pages. The first call may block (system-call-filter.ts). */
+export function canMapPages(): boolean {
+  return loadCalls() !== null;
+}
+
 /** Creates and maps a page, or returns undefined if that is not possible. */
-export function createPage(isNumberUsed: (pageNumber: number) => boolean): MappedPage | undefined {
+export function createPage(pageNumber: number): MappedPage | undefined {
   const calls = loadCalls();
   const segment = Number(calls?.shmget(IPC_PRIVATE, LOCK_PAGE_BYTES, OWNER_ONLY) ?? FAILED);
   if (calls === null || segment === FAILED) return undefined;
   try {
-    let pageNumber: number;
-    do pageNumber = randomInt(1, PAGE_NUMBER_END);
-    while (isNumberUsed(pageNumber));
     const mapped = mapIntoBuffer(calls, { pageNumber, nonce: randomInt(2 ** 31), segment });
     if (mapped) new LockPage(mapped.buffer).identify(pageNumber, mapped.name.nonce);
     return mapped;
@@ -86,6 +89,7 @@ function loadCalls(): Calls | null {
   const { platform, versions } = process;
   // Bun allocates buffers in another way.
   if (platform !== 'linux' || !isMainThread || versions.bun) return (loaded = null);
+  if (probeSystemCalls('sharedMemory') !== 'safe') return (loaded = null);
   try {
     const libc = (requirePackage('koffi') as Koffi).load(null);
     return (loaded = {

@@ -26,15 +26,14 @@ import { busyError } from '../store/directory-holder.ts';
 import { DiskStore, type Recovered } from '../store/disk-store.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { checkNotMoved } from '../store/moved-store.ts';
-import { hasUsers } from '../store/page-users.ts';
+import { freePageNumber } from '../store/page-users.ts';
 import { FROZEN_MS, ProcessFile, readProcesses, SYSTEM_CLOCKS } from '../store/process-files.ts';
-import { NO_JOINING } from '../store/process-roster.ts';
+import { NO_JOINING, TESTED_NUMBERS_MAX } from '../store/process-roster.ts';
 import { directoryError, type StoreDirectory, waitForDirectory } from '../store/store-directory.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
 import type { StoreLock } from '../store/store-lock.ts';
-import { hasByteRanges } from '../store/system-lock.ts';
 import { blockedError } from './file-lock.ts';
-import { createPage, type MappedPage, openPage } from './page-mapping.ts';
+import { canMapPages, createPage, type MappedPage, openPage } from './page-mapping.ts';
 import { openWatchAccess, ProcessWatch, recordOf } from './process-watch.ts';
 import { type OpenWriteLock, openWriteLock, type SharedStoreLocation } from './store-access.ts';
 import { nextProcessNumber, StoreMember, setProcessNumber } from './store-member.ts';
@@ -55,6 +54,8 @@ export class SharedStore {
   #signal: AbortSignal | undefined;
   #writeLock: OpenWriteLock | undefined;
   #page: MappedPage | undefined;
+  /** How many process numbers the next attempt to enter the roster skips. */
+  #skipped = 0;
   /** Set once this process has begun to join. */
   #member: StoreMember | undefined;
 
@@ -66,6 +67,8 @@ export class SharedStore {
 
   /** Creates and locks the directory. Rejects with ERR_LOCKED if the store is open without `processes`. */
   static async open(path: string, options: OpenOptions): Promise<SharedStore> {
+    // Find this out BEFORE taking a lock for which other processes wait.
+    canMapPages();
     const calledMs = performance.now();
     let directory: StoreDirectory | undefined;
     const disk = await DiskStore.open(
@@ -197,13 +200,12 @@ export class SharedStore {
   async #loadAsFirst(memory: LogMemory, options: LogOptions): Promise<Recovered> {
     const recovered = await this.#disk.fill(memory, options);
     await this.#openWriteLock();
-    const location = this.#writeFirstRecord(options, {
+    const last = {
       threads: memory.threads.lastIncarnation(),
       trimMark: memory.sequencer.trimMark(),
-    });
-    await this.#lock.enter(location.process);
+    };
+    await this.#lock.enter(() => this.#tryEnter(options, last));
     this.#lock.share();
-    this.location = location;
     return recovered;
   }
 
@@ -235,15 +237,25 @@ export class SharedStore {
    * repeated. It needs the write lock, so that no segment above the record's trim mark is reused later.
    */
   #enter(options: LogOptions, last: FoundBatch): number | undefined {
-    const { roster, directoryId } = this.#lock;
+    if (!this.#tryEnter(options, last)) return undefined;
+    const location = this.#registered();
+    // Check AFTER entering: a migration forbids joining, and THEN lists the processes.
+    if (this.#lock.roster.isAlive(NO_JOINING)) throw busyError({}, location.directory);
+    checkNotMoved(this.#directory.folder, location.directory);
+    return location.process;
+  }
+
+  /** Enters the roster and sets `location`. Returns false if another thread is testing the chosen number. */
+  #tryEnter(options: LogOptions, last: Pick<FoundBatch, 'threads' | 'trimMark'>): boolean {
     // Write the record BEFORE entering, so that no process reads that of an earlier holder of the number.
     const location = this.#writeFirstRecord(options, last);
-    if (!roster.tryEnter(location.process, directoryId)) return undefined;
-    // Check AFTER entering: a migration forbids joining, and THEN lists the processes.
-    if (roster.isAlive(NO_JOINING)) throw busyError({}, location.directory);
-    checkNotMoved(this.#directory.folder, location.directory);
-    this.location = location;
-    return location.process;
+    if (this.#lock.roster.tryEnter(location.process, location.directoryId)) {
+      this.location = location;
+      return true;
+    }
+    // That thread may be frozen, so try numbers that are further and further ahead.
+    this.#skipped = this.#skipped < TESTED_NUMBERS_MAX ? Math.max(1, 2 * this.#skipped) : 0;
+    return false;
   }
 
   /** Chooses the first free process number after the one in `last`, and writes this process's record. */
@@ -254,7 +266,7 @@ export class SharedStore {
     const { path: directory } = this.#directory;
     const { file: log, identity, roster, directoryId } = this.#lock;
     for (const taken = new Set(roster.list()); ; ) {
-      const process = nextProcessNumber(last.threads, taken);
+      const process = nextProcessNumber(last.threads, taken, this.#skipped);
       const location = {
         directory,
         directoryId,
@@ -285,10 +297,21 @@ export class SharedStore {
   /** Opens the write lock once, with the page `found` or else with a new page. */
   async #openWriteLock(found?: MappedPage): Promise<OpenWriteLock> {
     if (this.#writeLock !== undefined) return this.#writeLock;
+    const pageNumber = found || !canMapPages() ? undefined : freePageNumber(this.#lock.file.fd);
+    const page = pageNumber === undefined ? found : createPage(pageNumber);
+    try {
+      return await this.#openWriteLockWith(page);
+    } catch (error) {
+      if (page === undefined || (error as TangoError).code !== 'ERR_LOCKED') throw error;
+      // Since the page was chosen, a thread has been frozen while it tested the page's bytes.
+      return this.#openWriteLockWith(undefined);
+    }
+  }
+
+  async #openWriteLockWith(page: MappedPage | undefined): Promise<OpenWriteLock> {
     const { file, directoryId } = this.#lock;
-    const isUsed = (number: number): boolean => hasUsers(file.fd, number, number + 1);
     this.#page?.unmap();
-    this.#page = found ?? (hasByteRanges(file.fd) ? createPage(isUsed) : undefined);
+    this.#page = page;
     const location = {
       directory: this.#directory.path,
       directoryId,

@@ -202,9 +202,16 @@ export class StoreMember {
   }
 }
 
-/** Returns the next number that is not `taken`, starting after the process of the incarnation `threads`. */
-export function nextProcessNumber(threads: number, taken: ReadonlySet<number>): number {
-  let number = processOf(threads);
+/**
+ * Returns the next number that is not `taken`. It starts after the process of the incarnation `threads`, and
+ * after `skipped` more numbers.
+ */
+export function nextProcessNumber(
+  threads: number,
+  taken: ReadonlySet<number>,
+  skipped = 0,
+): number {
+  let number = (Math.min(processOf(threads), PROCESS_MAX) + skipped) % PROCESS_MAX;
   do number = number >= PROCESS_MAX ? 1 : number + 1;
   while (taken.has(number));
   return number;

@@ -1,5 +1,6 @@
 /** Derives the owner and mode of a store's new files, and of its copies, from `log`. */
 import { fchmodSync, fchownSync, fstatSync, statSync } from 'node:fs';
+import { probeSystemCalls } from './system-call-filter.ts';
 
 export interface Ownership {
   readonly uid: number;
@@ -35,11 +36,17 @@ export function ownershipOfCopy(log: string | number): Ownership | undefined {
 export function copyOwnership(descriptor: number, { uid, gid, mode }: Ownership): void {
   if (process.platform === 'win32') return;
   const current = fstatSync(descriptor);
-  if (current.uid !== uid) ifAllowed(() => fchownSync(descriptor, uid, -1));
-  const hasGroup = current.gid === gid || ifAllowed(() => fchownSync(descriptor, -1, gid));
+  if (uid !== SAME_OWNER && current.uid !== uid) tryChown(descriptor, uid, -1);
+  const hasGroup = current.gid === gid || tryChown(descriptor, SAME_OWNER, gid);
   const withheld = hasGroup ? 0 : GROUP_BITS & ~((mode & OTHER_BITS) << 3);
   const wanted = mode & PERMISSION_BITS & ~withheld;
   if ((current.mode & PERMISSION_BITS) !== wanted) ifAllowed(() => fchmodSync(descriptor, wanted));
+}
+
+function tryChown(descriptor: number, uid: number, gid: number): boolean {
+  // systemd's SystemCallFilter=~@privileged kills a process for this call.
+  if (probeSystemCalls('fchown') === 'fatal') return false;
+  return ifAllowed(() => fchownSync(descriptor, uid, gid));
 }
 
 /** Returns false if the system does not allow the change. */

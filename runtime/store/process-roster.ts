@@ -13,6 +13,11 @@ export const PROCESS_MAX = 2 ** 15 - 2 ** 10;
  * still recovering the store, or because the store is being migrated.
  */
 export const NO_JOINING = 0;
+/**
+ * The most process numbers that are tested at once. A thread that is frozen during a test blocks the numbers,
+ * so a new process may have to skip that many. It must be well below half of PROCESS_MAX, as numbers wrap.
+ */
+export const TESTED_NUMBERS_MAX = 2 ** 12;
 
 /** 'unknown' means that no thread of the process is renewing a lease. */
 export type LeaseState = 'valid' | 'expired' | 'unknown';

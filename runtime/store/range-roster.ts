@@ -12,7 +12,12 @@
  *          | locks the byte at which the lease ends                                         |
  *   2^53   +--------------------------------------------------------------------------------+
  */
-import { type LeaseState, PROCESS_MAX, type ProcessRoster } from './process-roster.ts';
+import {
+  type LeaseState,
+  PROCESS_MAX,
+  type ProcessRoster,
+  TESTED_NUMBERS_MAX,
+} from './process-roster.ts';
 import { type ByteRange, isRangeLocked, tryLockRange, unlockRange } from './system-lock.ts';
 
 const [THREADS_AT, THREAD_BYTES] = [2 ** 41, 2 ** 16];
@@ -62,7 +67,7 @@ export class RangeRoster implements ProcessRoster {
 
   list(): number[] {
     const search = (from: number, end: number): number[] => {
-      if (!this.#isAnyAlive(from, end)) return [];
+      if (end - from <= TESTED_NUMBERS_MAX && !this.#isAnyAlive(from, end)) return [];
       if (end - from === 1) return [from];
       const middle = (from + end) >>> 1;
       return [...search(from, middle), ...search(middle, end)];

@@ -129,7 +129,7 @@ export class StoreLock {
   async forbidJoining(): Promise<void> {
     if (this.#forbidsJoining) return;
     if (this.isFirst) this.roster.reset();
-    await this.enter(NO_JOINING);
+    await this.enter(() => this.roster.tryEnter(NO_JOINING, this.directoryId));
     this.#forbidsJoining = true;
   }
 
@@ -138,9 +138,9 @@ export class StoreLock {
     this.roster.leave(NO_JOINING);
   }
 
-  /** Enters a number in the roster. Rejects with ERR_LOCKED if a stopped process is testing that number. */
-  async enter(process: number): Promise<void> {
-    for (let attempts = 1; !this.roster.tryEnter(process, this.directoryId); attempts++) {
+  /** Repeats an attempt to enter the roster. Rejects with ERR_LOCKED if stopped processes prevent it. */
+  async enter(tryEnter: () => boolean): Promise<void> {
+    for (let attempts = 1; !tryEnter(); attempts++) {
       if (attempts === ATTEMPTS_MAX) throw lockedError({}, this.#directory);
       await sleepOneMs();
     }

@@ -43,6 +43,8 @@ const MAY_USE_AMBIENT_EFFECTS: ReadonlySet<string> = new Set([
   'runtime/store/side-files.ts',
   'runtime/store/store-lock.ts',
   'runtime/store/system-lock.ts',
+  // Reads the status of the process, and starts a child.
+  'runtime/store/system-call-filter.ts',
   // Injects the real clock, randomness and storage into the runtime.
   'runtime/open.ts',
   'runtime/backends/closing.ts',
