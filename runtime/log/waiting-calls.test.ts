@@ -11,7 +11,7 @@ const waitingCalls = suite('waiting calls');
 const [COUNT, SEVERAL_STREAMS] = [200, -1];
 
 /** Starts COUNT calls that wait for stream 1, and then a call that waits for stream 2. */
-async function waiting() {
+async function waiting(hasOtherConditions = false) {
   const table = new ViewTable(allocateViewTable(1));
   /** The stream of each entry. */
   const log: number[] = [];
@@ -21,13 +21,18 @@ async function waiting() {
     return at;
   };
   const memory = { sequencer: { nextCandidate, rejectReason: () => 0 } };
-  const client = { arrivals: new Arrivals(table), memory } as unknown as LogClient;
-  const calls = new WaitingCalls(client, { end: () => log.length, prepare: async () => {} });
+  const clock = { ms: 0, now: () => clock.ms };
+  const client = { arrivals: new Arrivals(table), memory, context: clock } as unknown as LogClient;
+  const calls = new WaitingCalls(client, {
+    end: () => log.length,
+    prepare: async () => {},
+    hasOtherConditions,
+  });
   const woken: number[] = [];
   for (const stream of [...Array(COUNT).fill(1), 2])
     void calls.next(0, new Set([stream]), undefined).then(() => woken.push(stream));
   await until('the loop waits', () => table.hasWaiters);
-  return { table, log, woken };
+  return { table, log, woken, clock };
 }
 
 waitingCalls(
@@ -47,5 +52,18 @@ waitingCalls('an entry with several streams wakes all calls', async () => {
   await until('a call', () => woken.length > 0);
   assert.is(woken.length, COUNT + 1);
 });
+
+for (const kind of ['call with other conditions', 'feed that has skipped entries']) {
+  waitingCalls(`one recheck wakes every overdue ${kind}`, async () => {
+    const isFeed = kind.startsWith('feed');
+    const { log, woken, clock } = await waiting(!isFeed);
+    const before = woken.length;
+    if (isFeed) log.push(3);
+    // The recheck after this one would be too late.
+    clock.ms = 750;
+    await until('a recheck', () => woken.length > before);
+    assert.is(woken.length, COUNT + 1);
+  });
+}
 
 waitingCalls.run();

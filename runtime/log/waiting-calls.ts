@@ -1,6 +1,6 @@
 /**
  * Calls of one thread that wait for new entries. One loop watches the log for all of them, and wakes only the
- * calls whose streams have new entries. A waiting call therefore costs nothing by itself.
+ * calls whose streams have new entries. A timer also rechecks every call at least once a second.
  */
 import type { StreamSet } from '../../shared-memory/grant-ring.ts';
 import { inRootContext } from '../../shared-memory/real-time.ts';
@@ -14,8 +14,13 @@ import type { Position, StreamId } from './log-entry.ts';
  * before it notified the waiters, and conditions that depend on something other than the log.
  */
 const [RECHECK_MS, RECHECK_MS_MAX] = [25, 250];
-/** A recheck wakes only the calls that have waited longest, so that its cost is bounded. */
-const RECHECKED_CALLS_MAX = 4;
+/**
+ * A recheck wakes every call that has waited this long. Its sum with RECHECK_MS_MAX must be below the second
+ * that docs/guides/performance.md promises.
+ */
+const OVERDUE_MS = 600;
+/** A recheck also wakes this many of the oldest calls, so that a few calls are rechecked every time. */
+const EARLY_CALLS_MAX = 4;
 const INDEXED_STREAMS_MAX = 32;
 
 export interface WaitedLog {
@@ -31,6 +36,7 @@ export interface WaitedLog {
 
 interface Waiter {
   readonly position: Position;
+  readonly startedAt: number;
   readonly streams: StreamSet | undefined;
   readonly resolve: (position: Position) => void;
 }
@@ -73,7 +79,7 @@ export class WaitingCalls {
     if (position < this.#seen || signal?.aborted) return yieldToEventLoop().then(() => position);
     let unsubscribe = (): void => {};
     const seen = await new Promise<Position>((resolve) => {
-      const waiter = { position, streams, resolve };
+      const waiter = { position, startedAt: this.#client.context.now(), streams, resolve };
       const wake = (): void => this.#wake(waiter);
       this.#waiters.add(waiter);
       for (const [stream, waiters] of this.#byStream)
@@ -162,9 +168,10 @@ export class WaitingCalls {
       this.#hasTimer = this.#waiters.size > 0;
       this.#recheckMs = this.#hasTimer ? Math.min(2 * this.#recheckMs, RECHECK_MS_MAX) : RECHECK_MS;
       if (this.#hasTimer) this.#scheduleRecheck();
-      let left = RECHECKED_CALLS_MAX;
+      const now = this.#client.context.now();
+      let count = 0;
       for (const waiter of this.#waiters) {
-        if (left-- === 0) break;
+        if (++count > EARLY_CALLS_MAX && now - waiter.startedAt < OVERDUE_MS) break;
         // A feed that has skipped entries wakes to advance its pin.
         if (this.#log.hasOtherConditions || waiter.position < this.#seen) this.#wake(waiter);
       }

@@ -93,9 +93,8 @@ export class Views {
   readonly transactions: Transactions;
   readonly #opener: ObjectOpener;
   readonly #time: Timekeeper;
-  /** The calls of until(). The objects' own waits are separate, so that the former cannot delay rechecks. */
+  /** The calls of until(), and the objects' own waits. */
   readonly #waits: WaitingCalls;
-  readonly #objectWaits: WaitingCalls;
   /** While the function of an until() runs, the streams of the objects that it has read. */
   #readStreams: Set<StreamId> | undefined;
 
@@ -125,7 +124,6 @@ export class Views {
       hasOtherConditions: true,
     };
     this.#waits = new WaitingCalls(client, log);
-    this.#objectWaits = new WaitingCalls(client, log);
 
     // 2. The names of all objects, and the views of the open objects.
     const directory = (this.directory = this.#openDirectory());
@@ -226,21 +224,17 @@ export class Views {
 
   /** See Tango.until. */
   until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
-    const found = this.#until(read, signal, this.#waits);
+    const found = this.#until(read, signal);
     return this.link.durableResults?.whenDurable(found) ?? found;
   }
 
-  #until<T>(
-    read: () => T | undefined,
-    signal?: AbortSignal,
-    waits = this.#objectWaits,
-  ): Promise<T> {
+  #until<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     if (this.transactions.isInBody) throw inTransactionError('until()');
-    return this.#poll(waits, read, signal);
+    return this.#poll(read, signal);
   }
 
   /** Calls `read` on up-to-date views whenever an object that it reads changes, until it returns a value. */
-  async #poll<T>(waits: WaitingCalls, read: () => T | undefined, signal?: AbortSignal): Promise<T> {
+  async #poll<T>(read: () => T | undefined, signal?: AbortSignal): Promise<T> {
     let endWait: (() => void) | undefined;
     try {
       for (;;) {
@@ -259,7 +253,7 @@ export class Views {
         if (this.client.isTail(position)) checkCanBecomeDurable(this.client);
         // A function that has read no object may depend on anything.
         const needed = streams.size > 0 ? streams.add(DIRECTORY_ID).add(CHECKPOINTS_ID) : undefined;
-        await waits.next(position, needed, signal);
+        await this.#waits.next(position, needed, signal);
       }
     } finally {
       endWait?.();
@@ -281,7 +275,6 @@ export class Views {
     this.sessions.close();
     this.#plain.flush();
     this.#waits.wakeAll();
-    this.#objectWaits.wakeAll();
   }
 
   /** See Tango.drop. */
