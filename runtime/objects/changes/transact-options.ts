@@ -1,7 +1,7 @@
 /** The options of `transact`, and the validation of its arguments. */
 
 import { types } from 'node:util';
-import { TangoError } from '../../../common/tango-error.ts';
+import { stackOf, TangoError } from '../../../common/tango-error.ts';
 import {
   abortedError,
   checkDurability,
@@ -112,7 +112,10 @@ export function checkResult<T>(result: T): T {
   if (types.isPromise(result)) {
     result.catch((cause) => {
       error.cause ??= cause;
-      process.emitWarning(`${error.message}; it failed later: ${cause}`, { code: error.code });
+      process.emitWarning(`${error.message}; it failed later: ${cause}`, {
+        code: error.code,
+        detail: stackOf(cause),
+      });
     });
   }
   throw error;

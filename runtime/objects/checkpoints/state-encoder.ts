@@ -3,6 +3,7 @@
  * continue meanwhile. Each view is therefore frozen first, which preserves its state, and thawed afterwards.
  */
 
+import { stackOf } from '../../../common/tango-error.ts';
 import { EncodedState, type FrozenBytes } from '../base/object-state.ts';
 import type { Player } from '../base/player.ts';
 import type { ViewScan } from '../base/view-scan.ts';
@@ -27,6 +28,9 @@ export interface CheckpointContext
   /** Returns the lowest position that any live thread of this process holds. */
   readonly lowestHold: () => number;
 }
+
+/** For each client, the objects whose failure has caused a warning. */
+const reported = new WeakMap<CheckpointContext['client'], Set<ObjectId>>();
 
 export class StateEncoder {
   readonly #context: CheckpointContext;
@@ -92,8 +96,8 @@ export class StateEncoder {
     const { tableBytesMin } = this.#context.client.memory.sizes;
     try {
       this.#frozen.set(object, player.freeze?.(tableBytesMin) ?? { pieces: [player.state()] });
-    } catch {
-      this.unencodable.add(object);
+    } catch (error) {
+      this.#fail(object, error);
     }
   }
 
@@ -103,11 +107,27 @@ export class StateEncoder {
     try {
       for (const piece of pieces) yield state.add(piece);
       this.states.set(object, state);
-    } catch {
-      this.unencodable.add(object);
+    } catch (error) {
+      this.#fail(object, error);
     }
     this.#frozen.delete(object);
     yield* thaw?.() ?? [];
+  }
+
+  /** Marks an object as unencodable. Warns once, because no caller receives the error. */
+  #fail(object: ObjectId, error: unknown): void {
+    this.unencodable.add(object);
+    const { client, directory } = this.#context;
+    const name = directory.currentName(object);
+    const objects = reported.get(client) ?? new Set();
+    if (name === undefined || objects.has(object)) return;
+    reported.set(client, objects.add(object));
+    const text = "an object's state cannot be saved, so checkpoints retain all its changes";
+    process.emitWarning(`${text}: object=${name}; correct its class`, {
+      type: 'TangoWarning',
+      code: 'TANGO_STATE_NOT_SAVED',
+      detail: stackOf(Object(error)),
+    });
   }
 }
 

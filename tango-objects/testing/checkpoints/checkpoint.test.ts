@@ -10,6 +10,7 @@ import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
 import { Lines } from '../support/lines.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
+import { warningsOf } from '../support/warnings.ts';
 
 const KIB = 1024;
 const logs = new OpenedLogs({ logBytes: 1024 * KIB, compaction: false });
@@ -151,9 +152,13 @@ checkpoints(
     const tango = await logs.open();
     const silent = await tango.object(Silent, 's');
     await silent.add('a');
-    await compact(tango);
-    await silent.add('b');
-    await compact(tango);
+    const warnings = await warningsOf('TANGO_STATE_NOT_SAVED', async () => {
+      await compact(tango);
+      await silent.add('b');
+      await compact(tango);
+    });
+    assert.is(warnings.length, 1);
+    assert.match(warnings[0], /object=s;.*it has no state/s);
     const other = await logs.attach(tango);
     assert.equal((await other.object(Silent, 's')).lines, silent.lines);
     assert.is(silent.lines.length, 2);
