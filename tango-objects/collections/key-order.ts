@@ -24,7 +24,14 @@ const ARRAY = 7;
  */
 export function normalizeKey<K>(key: K): K {
   // Most keys are strings.
-  return typeof key === 'string' ? key : (normalize(key, { depth: 0, elements: 0 }) as K);
+  return typeof key === 'string'
+    ? key
+    : (normalize(key, { depth: 0, elements: 0, allowsMissing: false }) as K);
+}
+
+/** Like normalizeKey(), but a missing member of an array becomes null, which sorts first. */
+export function normalizeIndexValue<K>(value: K): K {
+  return normalize(value, { depth: 0, elements: 0, allowsMissing: true }) as K;
 }
 
 /** Returns true if a normalized key is or contains bytes, so that an equal key may have another encoding. */
@@ -44,6 +51,7 @@ interface Traversal {
   depth: number;
   /** The number of array elements visited so far. An array that occurs repeatedly counts each time. */
   elements: number;
+  readonly allowsMissing: boolean;
 }
 
 function normalize(key: unknown, traversal: Traversal): unknown {
@@ -71,7 +79,9 @@ function normalizeArray(key: readonly unknown[], traversal: Traversal): unknown[
   if (traversal.elements > KEY_BYTES_MAX) {
     throw invalid('key', key, `at most ${KEY_BYTES_MAX} bytes long`);
   }
-  const normalized = Array.from(key, (element) => normalize(element, traversal));
+  const normalized = Array.from(key, (element) =>
+    element === undefined && traversal.allowsMissing ? null : normalize(element, traversal),
+  );
   traversal.depth--;
   return normalized;
 }

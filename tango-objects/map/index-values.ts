@@ -1,7 +1,7 @@
 /** Runs index functions, and converts their results for lookup and for sorting. */
 import { invalid } from '../../common/arguments.ts';
 import { decodeKey, encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
-import { normalizeKey } from '../collections/key-order.ts';
+import { normalizeIndexValue } from '../collections/key-order.ts';
 import type { IndexDefinition } from './map-options.ts';
 
 /**
@@ -19,7 +19,7 @@ export interface OrderedKey<K> {
 
 /** An index has one row for each index value of each entry. */
 export interface IndexRow<K> extends OrderedKey<K> {
-  /** The index value, normalized by normalizeKey(). */
+  /** The index value, normalized by normalizeIndexValue(). */
   readonly value: unknown;
 }
 
@@ -30,7 +30,7 @@ type EachIndex<K, V> = Extract<IndexDefinition<K, V>, { each: unknown }>;
 
 /** Whether an entry can have several values in the index. */
 export function isEach<K, V>(index: IndexDefinition<K, V>): index is EachIndex<K, V> {
-  return typeof index !== 'function' && (index as Partial<EachIndex<K, V>>).each !== undefined;
+  return typeof index !== 'function' && index.each !== undefined;
 }
 
 function resultOf<K, V>(
@@ -68,10 +68,10 @@ export function resultsOf<K, V>(index: IndexDefinition<K, V>, key: K, value: V):
   return [...all].filter((one) => one !== undefined);
 }
 
-/** Decodes an index value for sorting. Returns undefined if it is not a valid sorted-map key. */
+/** Decodes an index value for sorting. Returns undefined if it cannot be sorted. */
 export function orderedValue(indexValue: ObjectKey): unknown {
   try {
-    return indexValue === FAILED ? undefined : normalizeKey(decodeKey(indexValue));
+    return normalizeIndexValue(decodeKey(indexValue));
   } catch {
     return undefined;
   }
@@ -79,5 +79,5 @@ export function orderedValue(indexValue: ObjectKey): unknown {
 
 /** Like orderedValue(), for a result of an index function that has not been encoded. */
 export function orderedResult(result: unknown): unknown {
-  return typeof result === 'object' ? orderedValue(encodeKey(result)) : normalizeKey(result);
+  return typeof result === 'object' ? orderedValue(encodeKey(result)) : normalizeIndexValue(result);
 }

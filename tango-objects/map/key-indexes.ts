@@ -14,6 +14,7 @@ import { type KeyId, keyIdOf } from '../collections/keyed-map.ts';
 import { unpacked } from '../tables/packed-rows.ts';
 import { DELETED, type ViewEntries } from '../tables/table-access.ts';
 import { indexValuesOf, isEach } from './index-values.ts';
+import type { IndexWarnings } from './index-warnings.ts';
 import { type IndexedKey, type KeyOrder, MapIndex } from './map-index.ts';
 import type { IndexDefinition } from './map-options.ts';
 import { TableIndex } from './table-index.ts';
@@ -36,6 +37,8 @@ export interface IndexedMap<K, V> {
   readonly hasCodec: boolean;
   /** The order of the map's keys. The default is insertion order. */
   readonly compare: ((one: K, other: K) => number) | undefined;
+  /** Receives the entries that the indexes leave out. */
+  readonly warnings?: IndexWarnings | undefined;
 }
 
 const NO_ENTRY = -1;
@@ -47,6 +50,7 @@ export class KeyIndexes<K, V> {
   readonly #entries: ViewEntries<K, unknown>;
   readonly #decode: (stored: unknown) => V;
   readonly #hasCodec: boolean;
+  readonly #warnings: IndexWarnings | undefined;
   readonly #order: KeyOrder<K>;
   /** Whether the records are up to date. If not, changes need not be reported. Read-only outside. */
   isTracking = true;
@@ -63,13 +67,14 @@ export class KeyIndexes<K, V> {
 
   constructor(
     definitions: Readonly<Record<string, IndexDefinition<K, V>>>,
-    { entries, decode, hasCodec, compare }: IndexedMap<K, V>,
+    { entries, decode, hasCodec, compare, warnings }: IndexedMap<K, V>,
   ) {
     this.#names = Object.keys(definitions);
     this.#definitions = Object.values(definitions);
     this.#entries = entries;
     this.#decode = decode;
     this.#hasCodec = hasCodec;
+    this.#warnings = warnings;
     this.#order =
       compare === undefined
         ? (one, other) => one.order - other.order
@@ -231,7 +236,8 @@ export class KeyIndexes<K, V> {
   #reset(table: TablePart<K, V> | undefined): void {
     const before = [this.#indexes, this.#table, this.#records] as const;
     this.#indexes = this.#names.map(
-      (name, i) => new MapIndex(name, i, this.#order, this.#entries, table?.indexes[i]),
+      (name, i) =>
+        new MapIndex(name, i, this.#order, this.#entries, table?.indexes[i], this.#warnings),
     );
     this.#table = table;
     this.#records = new GrowingMap();

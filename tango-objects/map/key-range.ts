@@ -1,7 +1,7 @@
 /** The options that select a range of keys or of index values, with their validation and bounds checks. */
 import { types } from 'node:util';
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
-import { compareKeys, normalizeKey } from '../collections/key-order.ts';
+import { compareKeys, normalizeIndexValue, normalizeKey } from '../collections/key-order.ts';
 
 /**
  * Selects a range of a sorted map's keys for `range`, `count` and `clear`. A bound need not exist as a key.
@@ -61,7 +61,7 @@ export interface RangeOptions<K> {
 /**
  * Selects a range of a secondary index. Bounds, prefix and order apply to the index values, which are
  * ordered like the keys of a {@link TangoSortedMap}. Entries with equal index values are in the map's
- * order.
+ * order. An `undefined` member of an array counts as `null`, which sorts first.
  */
 export interface IndexRangeOptions<I extends string = string> extends RangeOptions<unknown> {
   /** The name of an index in {@link MapOptions.indexes}. */
@@ -103,7 +103,7 @@ export interface KeyIterator<K> extends IterableIterator<K> {
   seek(key: unknown): void;
 }
 
-/** Validated range options, whose bounds have been normalized by normalizeKey(). */
+/** Validated range options, whose bounds have been normalized by normalizeBound(). */
 export type KeyRange = RangeOptions<unknown>;
 
 export const FULL_RANGE: KeyRange = {};
@@ -122,9 +122,9 @@ export function checkRange(what: string, options: KeyRange = FULL_RANGE): KeyRan
   if (prefix !== undefined && !isPrefix && !types.isUint8Array(prefix)) {
     throw invalid('prefix', prefix, 'a string, a Uint8Array or an array');
   }
-  if (prefix !== undefined) range.prefix = normalizeKey(prefix);
+  if (prefix !== undefined) range.prefix = normalizeBound(prefix, index);
   for (const name of BOUNDS)
-    if (options[name] !== undefined) range[name] = normalizeKey(options[name]);
+    if (options[name] !== undefined) range[name] = normalizeBound(options[name], index);
   if (reverse !== undefined) {
     if (typeof reverse !== 'boolean') throw invalid('reverse', reverse, 'true or false');
     range.reverse = reverse;
@@ -134,6 +134,11 @@ export function checkRange(what: string, options: KeyRange = FULL_RANGE): KeyRan
   if (limit !== undefined) range.limit = checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER);
   if (index !== undefined) range.index = index;
   return range;
+}
+
+/** Normalizes a bound for a range over `index`, or over the keys if `index` is undefined. */
+export function normalizeBound<K>(bound: K, index: string | undefined): K {
+  return index === undefined ? normalizeKey(bound) : normalizeIndexValue(bound);
 }
 
 /** Whether the options have `equals`. If so, throws ERR_INVALID_ARGUMENT for any option of a range. */

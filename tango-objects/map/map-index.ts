@@ -4,8 +4,6 @@
  * changed since, and queries merge them with a TableIndex.
  */
 
-import { show } from '../../common/arguments.ts';
-import { TangoError } from '../../common/tango-error.ts';
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import { compareKeys } from '../collections/key-order.ts';
@@ -17,6 +15,7 @@ import {
   type OrderedKey,
   orderedValue,
 } from './index-values.ts';
+import type { IndexProblem, IndexWarnings } from './index-warnings.ts';
 import type { KeyRange } from './key-range.ts';
 import { MergedIndexCursor, WHOLE_ROWS } from './merged-index-cursor.ts';
 import { RangeCursor } from './range-cursor.ts';
@@ -39,9 +38,6 @@ export type KeyOrder<K> = (one: OrderedKey<K>, other: OrderedKey<K>) => number;
 /** Lets a RangeCursor read the sorted tree of an index, with the map's keys as its keys. */
 const MAP_KEYS: RowShape = { ...WHOLE_ROWS, key: ({ key }: IndexRow<unknown>) => key };
 
-const THREW = 'an index function threw an error';
-const UNSORTABLE = 'an index value cannot be sorted';
-
 export class MapIndex<K, V> {
   readonly #name: string;
   /** This index's position among the map's indexes, and so in IndexedKey.indexValues. */
@@ -49,6 +45,13 @@ export class MapIndex<K, V> {
   readonly #order: KeyOrder<K>;
   readonly #entries: VersionedEntries<K, unknown>;
   readonly #table: TableIndex<K, V> | undefined;
+  readonly #warnings: IndexWarnings | undefined;
+  /**
+   * The entries that are left out and that no query has reported yet, by their `order`. A change does not
+   * report its entry, because it may be rolled back, or be an old change that is replayed.
+   */
+  readonly #unreported: Partial<Record<IndexProblem, GrowingMap<number, IndexedKey<K>>>> = {};
+  readonly #isTableReported = { failed: false, unsortable: false };
   readonly #compareRows = (one: IndexRow<K>, other: IndexRow<K>): number =>
     compareKeys(one.value, other.value) || this.#order(one, other);
   readonly #keysByValue = new GrowingMap<ObjectKey, Bucket<K>>();
@@ -64,12 +67,14 @@ export class MapIndex<K, V> {
     order: KeyOrder<K>,
     entries: VersionedEntries<K, unknown>,
     table: TableIndex<K, V> | undefined,
+    warnings: IndexWarnings | undefined,
   ) {
     this.#name = name;
     this.#number = number;
     this.#order = order;
     this.#entries = entries;
     this.#table = table;
+    this.#warnings = warnings;
   }
 
   /**
@@ -86,6 +91,7 @@ export class MapIndex<K, V> {
   }
 
   #add(record: IndexedKey<K>, indexValue: ObjectKey): void {
+    if (indexValue === FAILED) return this.#leaveOut('failed', record);
     const bucket = this.#keysByValue.get(indexValue);
     if (bucket instanceof GrowingMap) bucket.set(record.order, record);
     else if (bucket === undefined || bucket.order === record.order)
@@ -97,27 +103,27 @@ export class MapIndex<K, V> {
     }
     if (this.#ordered === undefined) return;
     const value = orderedValue(indexValue);
-    // If the value cannot be ordered, drop the tree. The next range rebuilds it and reports the error.
-    if (value === undefined) this.#ordered = undefined;
+    if (value === undefined) this.#leaveOut('unsortable', record);
     else this.#setRow(this.#ordered, rowOf(value, record));
   }
 
   #remove(record: IndexedKey<K>, indexValue: ObjectKey): void {
+    if (indexValue === FAILED) return void this.#unreported.failed?.delete(record.order);
     const bucket = this.#keysByValue.get(indexValue);
     if (bucket instanceof GrowingMap) bucket.delete(record.order);
     // An `each` index may list a value twice, so the record may be gone already.
     const isEmpty =
       bucket instanceof GrowingMap ? bucket.size === 0 : bucket?.order === record.order;
     if (isEmpty) this.#keysByValue.delete(indexValue);
-    this.#ordered?.delete(rowOf(orderedValue(indexValue), record));
+    if (this.#ordered === undefined) return;
+    const value = orderedValue(indexValue);
+    if (value === undefined) this.#unreported.unsortable?.delete(record.order);
+    else this.#ordered.delete(rowOf(value, record));
   }
 
-  /**
-   * Returns the keys whose entries have the index value `value`, in the map's order. Throws
-   * ERR_INVALID_ARGUMENT if the index function threw for any entry.
-   */
+  /** Returns the keys whose entries have the index value `value`, in the map's order. */
   find(value: unknown): K[] {
-    this.#checkFailures();
+    this.#report('failed');
     if (value === undefined) return [];
     const indexValue = encodeKey(value);
     const found: OrderedKey<K>[] = this.#table?.find(indexValue) ?? [];
@@ -126,18 +132,16 @@ export class MapIndex<K, V> {
   }
 
   /**
-   * Returns a cursor on a range of the index. Throws like find(), and also if an index value cannot be
-   * ordered.
+   * Returns a cursor on a range of the index. It omits the index values that cannot be sorted.
    *
    * @param outlivesChanges Whether the cursor may be used after the map has changed. If so, it reads
    * copy-on-write snapshots.
    */
   cursor(range: KeyRange, outlivesChanges: boolean): QueryCursor<K, unknown> {
-    this.#checkFailures();
+    this.#report('failed');
     const table = this.#table;
-    const unsortable = table?.firstUnsortable();
-    if (unsortable !== undefined) throw this.#error(UNSORTABLE, unsortable);
     const ordered = (this.#ordered ??= this.#sort());
+    this.#report('unsortable');
     const root = outlivesChanges ? ordered.snapshot() : ordered.root;
     if (table === undefined) return new RangeCursor(root, range, MAP_KEYS);
     return new MergedIndexCursor<K>(
@@ -154,8 +158,8 @@ export class MapIndex<K, V> {
     for (const [indexValue, bucket] of this.#keysByValue) {
       const value = orderedValue(indexValue);
       for (const record of recordsIn(bucket)) {
-        if (value === undefined) throw this.#error(UNSORTABLE, record);
-        rows.push(rowOf(value, record));
+        if (value === undefined) this.#leaveOut('unsortable', record);
+        else rows.push(rowOf(value, record));
       }
     }
     const ordered = new SortedEntries<IndexRow<K>, unknown>(this.#compareRows);
@@ -173,18 +177,22 @@ export class MapIndex<K, V> {
     return [typeof indexValues === 'string' ? indexValues : FAILED];
   }
 
-  #checkFailures(): void {
-    const row = this.#table?.firstFailed();
-    if (row !== undefined) throw this.#error(THREW, row, row.indexValues());
-    const [record] = recordsIn(this.#keysByValue.get(FAILED));
-    if (record === undefined) return;
-    throw this.#error(THREW, record, record.indexValues[this.#number]);
+  #leaveOut(problem: IndexProblem, record: IndexedKey<K>): void {
+    (this.#unreported[problem] ??= new GrowingMap()).set(record.order, record);
   }
 
-  #error(what: string, { key }: OrderedKey<K>, failure?: IndexValues): TangoError {
-    const details = typeof failure === 'object' && 'cause' in failure ? failure : undefined;
-    const text = `${what}: index=${this.#name}, key=${show(key)}; change the entry or the index function`;
-    return new TangoError('ERR_INVALID_ARGUMENT', text, details);
+  /** Warns about the entries that have been left out for this reason since the last call. */
+  #report(problem: IndexProblem): void {
+    if (!this.#isTableReported[problem]) {
+      this.#isTableReported[problem] = true;
+      for (const row of this.#table?.rowsWith(problem) ?? [])
+        if (!this.#warnings?.report(this.#name, row.key, problem, () => row.indexValues())) break;
+    }
+    const records = this.#unreported[problem];
+    if (records === undefined) return;
+    delete this.#unreported[problem];
+    for (const [, { key, indexValues }] of records)
+      if (!this.#warnings?.report(this.#name, key, problem, () => indexValues[this.#number])) break;
   }
 }
 

@@ -2,7 +2,6 @@
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError } from '../../common/tango-error.ts';
 import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
@@ -74,27 +73,10 @@ options('accepts an equal cyclic codec when the map is opened again', async () =
   assert.is(await codeOf(other), 'ERR_INVALID_ARGUMENT');
 });
 
-options('reports an error of an index function from find() and keeps the map usable', async () => {
-  const { map, same } = await twoMaps();
-  map.setSync('ann', { city: 'Ulm', age: 30 });
-  map.setSync('bad', null as unknown as Person);
-  assert.is(map.size, 2, 'the map still works');
-  for (const index of ['byCity', 'byAge']) {
-    try {
-      assert.unreachable(String(same.find(index, 'Ulm')));
-    } catch (error) {
-      const { code, message, cause } = TangoError.from(error);
-      assert.is(code, 'ERR_INVALID_ARGUMENT');
-      assert.match(message, `index=${index}, key="bad"`);
-      assert.instance(cause, TypeError);
-    }
-  }
-});
-
-options('recovers once the index function no longer throws for any entry', async () => {
+options('indexes an entry once the index function no longer throws for it', async () => {
   const { tango, map } = await twoMaps();
   map.setSync('bad', null as unknown as Person);
-  assert.is(await codeOf(() => map.find('byCity', 'Ulm')), 'ERR_INVALID_ARGUMENT');
+  assert.equal(map.find('byCity', 'Ulm'), []);
   tango.transactSync(() => {
     map.deleteSync('bad');
     assert.equal(map.find('byCity', 'Ulm'), []);
@@ -228,12 +210,10 @@ options('an index agrees with a full scan, during and after speculation', () => 
         for (const one of [0, 1, 2]) {
           const expected = one === 0 ? [] : entries.filter(([, value]) => value === one);
           const find = (): unknown => indexes.byName('of').find(one === 0 ? undefined : one);
-          if (entries.some(([, value]) => value === 3)) assert.throws(find, /index=of/);
-          else
-            assert.equal(
-              find(),
-              expected.map(([key]) => ({ key })),
-            );
+          assert.equal(
+            find(),
+            expected.map(([key]) => ({ key })),
+          );
         }
       }
     }),

@@ -6,6 +6,9 @@ import { checkDurability, type ObjectOptions } from '../../runtime/log/durabilit
  * Computes the value under which a secondary index stores an entry, or `undefined` to leave the entry out.
  * The function must be pure: it depends only on its arguments and changes nothing. An array counts as a
  * single index value; see {@link IndexDefinition} for several values per entry.
+ *
+ * If the function throws or returns an invalid key, the entry is left out, and the next query emits the
+ * warning `TANGO_ENTRY_NOT_INDEXED`. A value that cannot be sorted is left out of ranges in the same way.
  */
 export type IndexFunction<K, V> = (value: V, key: K) => unknown;
 
@@ -23,8 +26,12 @@ export type IndexFunction<K, V> = (value: V, key: K) => unknown;
  */
 export type IndexDefinition<K, V> =
   | IndexFunction<K, V>
-  | ({ readonly by: IndexFunction<K, V> } & IndexOptions)
+  | ({ readonly by: IndexFunction<K, V>; readonly each?: NotSet } & IndexOptions)
   | ({ readonly each: (value: V, key: K) => Iterable<unknown> | null | undefined } & IndexOptions);
+
+/** Lets a program that never uses `by` call `each` on every definition that is not a function. */
+// biome-ignore lint/suspicious/noExplicitAny: an optional property of any other type cannot be called
+type NotSet = any;
 
 /** The options of an {@link IndexDefinition}. */
 export interface IndexOptions {
@@ -40,8 +47,8 @@ export interface IndexOptions {
 /** Options for the map methods that set a key. See docs/guides/expiry.md. */
 export interface ExpiryOptions {
   /**
-   * The entry's lifetime in milliseconds: a finite number above 0, rounded up to a whole number. Any other
-   * value fails with `ERR_INVALID_ARGUMENT`.
+   * The entry's lifetime in milliseconds: a finite number, rounded up to a whole number. With 0 or less, the
+   * entry expires at once. Any other value fails with `ERR_INVALID_ARGUMENT`.
    * @default The entry does not expire.
    */
   readonly ttlMs?: number | undefined;
@@ -154,8 +161,8 @@ export function ttlOf(what: string, options: ExpiryOptions): number | undefined 
   return ttlMs === undefined ? undefined : checkTtl(ttlMs);
 }
 
-/** Returns `ttlMs` if it is valid, and throws ERR_INVALID_ARGUMENT otherwise. */
+/** Returns `ttlMs`, or 0 if it is negative. Throws ERR_INVALID_ARGUMENT if it is not a finite number. */
 export function checkTtl(ttlMs: unknown): number {
-  if (typeof ttlMs === 'number' && ttlMs > 0 && Number.isFinite(ttlMs)) return ttlMs;
-  throw invalid('ttlMs', ttlMs, 'a finite number above 0');
+  if (typeof ttlMs === 'number' && Number.isFinite(ttlMs)) return Math.max(0, ttlMs);
+  throw invalid('ttlMs', ttlMs, 'a finite number');
 }

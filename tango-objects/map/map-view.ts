@@ -31,6 +31,7 @@ import type { IndexBuilder, ViewEntries } from '../tables/table-access.ts';
 import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
 import { encodeTableKey } from '../tables/table-layout.ts';
 import { isTableKey, splitSet } from './encoded-set.ts';
+import { IndexWarnings } from './index-warnings.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
 import {
@@ -128,6 +129,7 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
       decode: (stored: StoredValue) => this.decoded(stored),
       hasCodec: !!codec,
       compare,
+      warnings: indexes && new IndexWarnings(() => this.name),
     };
     this.newIndexes = (of = this.stored) =>
       indexes && new KeyIndexes(indexes, { ...map, entries: of });

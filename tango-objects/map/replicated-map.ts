@@ -17,7 +17,6 @@ import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { isDeepEqual } from '../base/same-value.ts';
 import { freezeOrCopy, mutableCopyOf } from '../base/stored-value.ts';
 import { checkNoRange, optionNamesIn } from '../base/unsupported-range.ts';
-import { normalizeKey } from '../collections/key-order.ts';
 import { closable, END, LazyIterator } from '../collections/lazy-iterator.ts';
 import { isEach } from './index-values.ts';
 import {
@@ -26,6 +25,7 @@ import {
   type IndexValueOptions,
   type KeyIterator,
   type KeyRange,
+  normalizeBound,
   RANGE_OPTIONS,
   type RangeIterator,
   selectsValue,
@@ -157,8 +157,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * conflicts with every change of the map.
    *
    * @param index The name of an index in {@link MapOptions.indexes}.
-   * @throws `ERR_INVALID_ARGUMENT` if there is no such index, or if the index function threw (see `cause`)
-   *   or returned an invalid key for an existing entry.
+   * @throws `ERR_INVALID_ARGUMENT` if there is no such index.
    * @example
    * ```js
    * const users = await tango.map('users', { indexes: { city: (user) => user.city } });
@@ -180,8 +179,7 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * which blocks the thread for O(n log n). After that, each change costs an extra O(log n). A large map
    * builds its indexes in time slices, and the call indexes only the changes since the last checkpoint.
    *
-   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, if the index fails as in {@link find}, or if
-   *   the index contains a value that is not a valid key for a {@link TangoSortedMap}.
+   * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or there is no such index.
    * @example
    * ```js
    * const players = await tango.map('players', { indexes: { score: (p) => p.score } });
@@ -395,9 +393,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /**
    * Makes an entry expire `ttlMs` milliseconds from now, whether or not it had a deadline. Its value and
-   * version do not change. Resolves to false if the key is absent.
+   * version do not change. With 0 or less, it expires at once. Resolves to false if the key is absent.
    *
-   * @throws `ERR_INVALID_ARGUMENT` unless `ttlMs` is a finite number above 0.
+   * @throws `ERR_INVALID_ARGUMENT` unless `ttlMs` is a finite number.
    */
   touch(key: K, ttlMs: number): Promise<boolean> {
     const normalized = this.keyOf(key);
@@ -549,7 +547,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     const scan = new ExpiryScan(this.expiry);
     scan.skipLive(cursor, range.offset ?? 0);
     const rows = this.#iterate(pick, cursor, scan, range.limit);
-    return Object.assign(rows, { seek: (key: unknown) => cursor.seek(normalizeKey(key)) });
+    return Object.assign(rows, {
+      seek: (key: unknown) => cursor.seek(normalizeBound(key, range.index)),
+    });
   }
 
   /** @param copies The values that have been read, so that the rows of one entry share one copy. */

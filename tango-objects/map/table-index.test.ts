@@ -10,7 +10,7 @@ import { withoutSharing } from '../../runtime/objects/base/index-memory.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
 import { forReader, toStored } from '../base/stored-value.ts';
-import { compareKeys, normalizeKey } from '../collections/key-order.ts';
+import { compareKeys, normalizeIndexValue } from '../collections/key-order.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
@@ -20,7 +20,6 @@ import { EntryTableHooks } from '../tables/table-hooks.ts';
 import {
   ITEM_INDEXES,
   type Item,
-  outcomeOf,
   randomItem,
   randomQuery,
 } from '../testing/support/index-queries.ts';
@@ -72,7 +71,7 @@ function scannerOf<V>(indexes: KeyIndexes<number, V>, now = 0) {
       const rows = new LazyIterator<[number, unknown]>(() =>
         rest-- > 0 && scan.advance(cursor) ? [cursor.key, forReader(cursor.value)] : END,
       );
-      return Object.assign(rows, { seek: (key: unknown) => cursor.seek(normalizeKey(key)) });
+      return Object.assign(rows, { seek: (key: unknown) => cursor.seek(normalizeIndexValue(key)) });
     },
   };
 }
@@ -198,24 +197,6 @@ tableIndex('the index on the next table decodes only the changed entries', () =>
   assert.equal(
     [3, 4, 7, 999].map((value) => scannerOf(next.indexes).find('of', value)),
     [[], [4], [], [7, 999]],
-  );
-});
-
-tableIndex("reports an index function's error until its entry is deleted", () => {
-  const cause = new Error('negative');
-  const { indexes, steps, scanner } = indexed([1, -1, 2], (value) => {
-    if (value < 0) throw cause;
-    return value;
-  });
-  Array.from(steps);
-  assert.throws(
-    () => scanner.find('of', 1),
-    (error: Error) => error.cause === cause && error.message.includes('index=of, key=1;'),
-  );
-  indexes.delete(1);
-  assert.equal(
-    outcomeOf(() => scanner.count({ index: 'of' })),
-    2,
   );
 });
 

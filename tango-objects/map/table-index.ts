@@ -9,6 +9,7 @@ import { compareKeys, containsBytes } from '../collections/key-order.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
 import { type IndexRow, type IndexValues, indexValuesOf, orderedValue } from './index-values.ts';
+import type { IndexProblem } from './index-warnings.ts';
 import { FULL_RANGE } from './key-range.ts';
 import type { IndexDefinition } from './map-options.ts';
 import { RangeCursor } from './range-cursor.ts';
@@ -67,8 +68,9 @@ export class TableIndex<K, V = unknown> {
       rank++
     )
       if (this.#maskedEntries[rows.entries[rank]] === 0) found.push(this.rowAt(rank));
-    if (!containsBytes(wanted)) return found;
-    // A Buffer and a Uint8Array with the same bytes are equal in a range, but not for find().
+    if (!containsBytes(wanted) && !hasNullMember(wanted)) return found;
+    // A Buffer and a Uint8Array with the same bytes are equal in a range, but not for find(). The same
+    // applies to a missing member and null.
     return found.filter((row) => [row.indexValues()].flat().includes(indexValue));
   }
 
@@ -91,22 +93,16 @@ export class TableIndex<K, V = unknown> {
     return this.table.entries.deadline(this.rows.entries[rank]);
   }
 
-  /** Returns a row that is not masked and whose index function threw, if there is one. */
-  firstFailed(): TableRow<K, V> | undefined {
-    return this.#firstLive(this.rows.failedFrom, this.rows.entries.length);
+  /** Yields the rows that have this problem and are not masked. */
+  *rowsWith(problem: IndexProblem): Iterable<TableRow<K, V>> {
+    const [from, to] = this.rows.sectionStarts.slice(problem === 'unsortable' ? 1 : 2);
+    for (let rank = from; rank < to; rank++)
+      if (this.#maskedEntries[this.rows.entries[rank]] === 0) yield this.rowAt(rank);
   }
+}
 
-  /** Returns a row that is not masked and whose value cannot be sorted, if there is one. */
-  firstUnsortable(): TableRow<K, V> | undefined {
-    return this.#firstLive(this.rows.unsortableFrom, this.rows.failedFrom);
-  }
-
-  #firstLive(from: number, to: number): TableRow<K, V> | undefined {
-    if (from === to) return undefined;
-    const live = this.liveRanks(false);
-    const rank = live.rankOf(live.countBefore(from));
-    return rank < to ? this.rowAt(rank) : undefined;
-  }
+function hasNullMember(value: unknown): boolean {
+  return Array.isArray(value) && value.some((member) => member === null || hasNullMember(member));
 }
 
 /** One row of a TableIndex. It decodes its key and its index value on first use. */

@@ -67,7 +67,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
    * loaded the map from a checkpoint, its first `find`, `range` or `count` reads all values from the log to
    * build the indexes.
    *
-   * @throws `ERR_INVALID_ARGUMENT` if there is no such index, or the index function failed for an entry.
+   * @throws `ERR_INVALID_ARGUMENT` if there is no such index.
    */
   override find<N extends string>(index: IndexName<I, N>, value: unknown): [K, V][] {
     return retryIfTrimmed(() => super.find(index, value));

@@ -123,7 +123,7 @@ ranges('clearing a range is one change and updates the indexes', async () => {
 });
 
 ranges(
-  'an index rejects range queries while it contains an unordered value or an error',
+  'a range of an index leaves out unordered values, and results of `each` that are no collections',
   async () => {
     const indexes = { tag: { each: (tags: unknown) => tags as unknown[] } };
     const map = await (await logs.open()).map('m', { indexes });
@@ -131,7 +131,7 @@ ranges(
     for (const bad of [[{}], 'text', 5]) {
       assert.equal(keysOf(map.range({ index: 'tag' })), [1, 1]);
       await map.set(3, bad);
-      assert.throws(() => map.count({ index: 'tag' }), /index=tag, key=3/);
+      assert.is(map.count({ index: 'tag' }), 2);
       await map.delete(3);
     }
   },

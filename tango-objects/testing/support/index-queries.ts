@@ -1,6 +1,5 @@
 /** Random values and queries for tests that compare two implementations of a map's indexes. */
 import type { Random } from '../../../actors/simulation/random.ts';
-import { TangoError } from '../../../common/tango-error.ts';
 import type { IndexRangeOptions, RangeIterator } from '../../map/key-range.ts';
 import type { IndexDefinition } from '../../map/map-options.ts';
 
@@ -29,10 +28,10 @@ export const ITEM_INDEXES: Record<string, IndexDefinition<number, Item>> = {
 };
 
 const SIZES = 100;
-/** A Buffer and a Uint8Array, and [0] and [-0], sort as equal. */
+/** A Buffer and a Uint8Array, [0] and [-0], and null and a missing member sort as equal. */
 const TAGS = [
   ...[null, true, -0, 0, 1.5, Number.NaN, 7n, '', 'a', 'ab', 'b', new Date(5)],
-  ...[Uint8Array.of(1), Buffer.of(1), [0], [-0], ['a'], ['a', 1]],
+  ...[Uint8Array.of(1), Buffer.of(1), [0], [-0], ['a'], ['a', 1], ['a', null], ['a', undefined]],
 ];
 const FAULTS = ['throws', 'invalid', 'unsortable'] as const;
 
@@ -65,24 +64,13 @@ export function randomQuery(random: Random): (map: Queried) => () => unknown {
   };
   const sought = random.chance(0.3) ? indexValue() : undefined;
   return (map) => {
-    const found = outcomeOf(() => map.find(index, value));
-    const count = outcomeOf(() => map.count(range));
-    const iterator = outcomeOf(() => map.range(range));
+    const found = map.find(index, value);
+    const count = map.count(range);
+    const iterator = map.range(range);
     return () => {
-      if (typeof iterator === 'string') return [found, count, iterator];
       const first = iterator.next();
       if (sought !== undefined) iterator.seek(sought);
       return [found, count, first, [...iterator]];
     };
   };
-}
-
-/** Returns the result, or describes the error. The key is left out: any faulty entry may be reported. */
-export function outcomeOf<T>(call: () => T): T | string {
-  try {
-    return call();
-  } catch (error) {
-    if (!(error instanceof TangoError)) throw error;
-    return `${error.code}, ${error.message.split(', key=')[0]}, hasCause=${'cause' in error}`;
-  }
 }

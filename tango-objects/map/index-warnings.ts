@@ -1,0 +1,49 @@
+/** Reports the entries that the indexes of one opened map leave out. It outlives rebuilds of the indexes. */
+import { inspect } from 'node:util';
+import { stackOf } from '../../common/tango-error.ts';
+import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
+import type { IndexValues } from './index-values.ts';
+
+/** The number of entries that are reported for each index (docs/guides/objects.md). */
+const WARNINGS_MAX = 100;
+const INSPECT_OPTIONS = { breakLength: Infinity, maxStringLength: 200, customInspect: false };
+
+const PROBLEMS = {
+  failed: 'an entry is left out of an index, because the index function failed',
+  unsortable: 'an entry is left out of the ranges of an index, because its value cannot be sorted',
+};
+export type IndexProblem = keyof typeof PROBLEMS;
+
+export class IndexWarnings {
+  readonly #objectName: () => string;
+  /** The keys that have been reported, by index name. */
+  readonly #reported = new Map<string, Set<ObjectKey>>();
+
+  constructor(objectName: () => string) {
+    this.#objectName = objectName;
+  }
+
+  /**
+   * Warns about an entry, unless it has been reported before. Returns false once the index has reached
+   * WARNINGS_MAX.
+   */
+  report(index: string, key: unknown, problem: IndexProblem, values: () => IndexValues): boolean {
+    const reported = this.#reported.get(index) ?? new Set();
+    if (reported.size === WARNINGS_MAX) return false;
+    const id = encodeKey(key);
+    if (reported.has(id)) return true;
+    this.#reported.set(index, reported.add(id));
+    const names = `object=${this.#objectName()}, index=${index}, key=${inspect(key, INSPECT_OPTIONS)}`;
+    const note = reported.size === WARNINGS_MAX ? ' (further entries are not reported)' : '';
+    const text = `${PROBLEMS[problem]}: ${names}; change the entry or the index function${note}`;
+    const detail = causeOf(values());
+    process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_ENTRY_NOT_INDEXED', detail });
+    return true;
+  }
+}
+
+function causeOf(values: IndexValues): string | undefined {
+  if (typeof values !== 'object' || Array.isArray(values)) return undefined;
+  const { cause } = values;
+  return cause === Object(cause) ? stackOf(Object(cause)) : String(cause);
+}
