@@ -34,7 +34,7 @@ export interface TangoEvents {
    * Published when a job throws in this thread, or when this thread is the first to find that a job's
    * worker has died. `object` is the name of the job queue, `key` is the job's key, and `attempt` counts
    * from 1. `retriesLeft` is 0 after the last attempt. `error` is what the job threw, or an `Error` saying
-   * that the worker exited.
+   * that the worker exited. Without a subscriber, the thread emits the warning `TANGO_JOB_FAILED`.
    */
   readonly 'job-failed': {
     readonly object: string;

@@ -13,7 +13,7 @@ import {
   rejectOperation,
 } from './job-endings.ts';
 import type { JobEntry } from './job-entry.ts';
-import { errorText, isCausedBy, publishFailure } from './job-failure.ts';
+import { errorText, errorTextWithStack, isCausedBy, retriesLeftOf } from './job-failure.ts';
 import {
   ABANDON,
   COMPLETE,
@@ -25,6 +25,7 @@ import {
   type Run,
   SET_RESULT,
 } from './job-operation.ts';
+import { reportFailure } from './job-reports.ts';
 import { codeOf, isValueError, untilRecorded } from './job-retries.ts';
 import { type FailedAttempt, runOf } from './job-rules.ts';
 import type { JobsContext } from './jobs-context.ts';
@@ -117,7 +118,7 @@ export class Attempt<T> implements JobControl {
     this.state = code === COMPLETE ? 'finished' : 'ended';
     if (code !== ABANDON) return;
     // Deferred, because subscribers may use the log.
-    queueMicrotask(() => publishFailure(this.#context.name(), this.entry, 0, this.#failure));
+    queueMicrotask(() => reportFailure(this.#context, this.entry, 0, this.#failure));
   }
 
   signal(): AbortSignal {
@@ -178,7 +179,9 @@ export class Attempt<T> implements JobControl {
     if (ending === 'finish') return finishEarlyOperation(this.entry, now);
     if ('delayMs' in ending) return [POSTPONE, ...this.id, now, ending.delayMs];
     this.#failure = ending.error;
-    return abandonOperation(this.entry, now, errorText(ending.error));
+    // A commit cannot drop a stack that does not fit, so the stack could make a transaction fail.
+    const text = this.isInBody() ? errorText(ending.error) : errorTextWithStack(ending.error);
+    return abandonOperation(this.entry, now, text);
   }
 
   async #call(handler: JobHandler<T>): Promise<Outcome> {
@@ -220,23 +223,24 @@ export class Attempt<T> implements JobControl {
       const error = new Error("the job's result cannot be stored", { cause });
       if (this.state === 'finished') return this.#recordLateError(error);
       this.#failure = error;
-      await this.#write((now) => abandonOperation(entry, now, errorText(error)));
+      await this.#write((now) => abandonOperation(entry, now, errorTextWithStack(error)));
     }
   }
 
   async #reject(error: unknown): Promise<void> {
-    const { name, random } = this.#context;
+    const { random } = this.#context;
     const { entry } = this;
-    const text = errorText(error);
+    // During an outage, the stacks of a whole backlog that waits for retries could fill the store.
+    const text = retriesLeftOf(entry) > 0 ? errorText(error) : errorTextWithStack(error);
     const failed = await this.#write<FailedAttempt<T> | false>((now) =>
       rejectOperation(entry, now, text, random),
     );
-    if (failed) publishFailure(name(), entry, failed.retriesLeft, error);
+    if (failed) reportFailure(this.#context, entry, failed.retriesLeft, error);
   }
 
   async #recordLateError(error: unknown): Promise<void> {
     const { key, attempt, dueAt } = this.entry;
-    const text = LATE_PREFIX + errorText(error);
+    const text = LATE_PREFIX + errorTextWithStack(error);
     const record = (data: T): Promise<unknown> =>
       this.#write(() => [LATE_ERROR, key, data, attempt, dueAt, text]);
     try {
@@ -245,8 +249,8 @@ export class Attempt<T> implements JobControl {
       if (codeOf(cause) !== 'ERR_ENTRY_TOO_LARGE') throw cause;
       await record(undefined as T);
     } finally {
-      // Published even if the log is closed: the job will not run again, so this is the error's only trace.
-      publishFailure(this.#context.name(), this.entry, 0, error);
+      // Reported even if the log is closed: the job will not run again, so this is the error's only trace.
+      reportFailure(this.#context, this.entry, 0, error);
     }
   }
 

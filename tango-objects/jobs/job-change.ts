@@ -1,4 +1,5 @@
 /** The changes of a jobs object, as change feeds report them. */
+import { splitError } from './job-failure.ts';
 import {
   ABANDON,
   ADD,
@@ -112,10 +113,10 @@ export function describeJobs(stored: unknown): JobChange {
       return { expire: change[1] };
     case FAIL:
     case LATE_ERROR:
-      return { fail: change[1], error: change[5] };
+      return { fail: change[1], error: splitError(change[5]).error };
     case REJECT:
     case ABANDON:
-      return { fail: change[1], error: change[6] };
+      return { fail: change[1], error: splitError(change[6]).error };
     case GIVE_BACK:
     case RELEASE:
       return { giveBack: [change[1]] };

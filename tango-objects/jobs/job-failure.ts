@@ -1,6 +1,5 @@
-/** How a failed attempt is reported: as the stored text of its error, and as a diagnostics event. */
+/** Converts what a job has thrown to the text that is stored, and reads that text. */
 import { inspect, types } from 'node:util';
-import { publish } from '../../runtime/log/events.ts';
 import type { JobEntry } from './job-entry.ts';
 
 /** Limits in characters: for one error without its causes, and for the whole text (docs/reference/api.md). */
@@ -11,6 +10,10 @@ const VISITED_MAX = 1000;
 const PARTS_MAX = 16;
 /** How many of the last parts are shown when others are omitted. The root cause comes last. */
 const FINAL_PARTS = 4;
+/** Limits in characters: for all stack traces of a failure, and for the line above each trace. */
+const [STACK_LENGTH_MAX, HEADING_LENGTH_MAX] = [3000, 200];
+/** Precedes the stack traces in the stored text of an error. See docs/reference/format.md. */
+const STACK_SEPARATOR = '\n--- stack of the failed attempt ---\n';
 const NO_TEXT = 'an error without a text';
 /** The properties that describeError() does not list as extra fields. */
 const STANDARD_FIELDS = ['name', 'message', 'stack', 'cause', 'errors', 'error', 'suppressed'];
@@ -27,16 +30,6 @@ interface Part {
   readonly value: unknown;
 }
 
-/** Publishes the `job-failed` event. Only the thread whose change ended the attempt calls this. */
-export function publishFailure(
-  object: string,
-  { key, attempt }: JobEntry<unknown>,
-  retriesLeft: number,
-  error: unknown,
-): void {
-  publish('job-failed', () => ({ object, key, attempt, retriesLeft, error }));
-}
-
 /** Returns how many attempts remain after the current attempt, assuming that it is counted. */
 export function retriesLeftOf({ attempt, terms }: JobEntry<unknown>): number {
   return Math.max(0, terms.retries + 1 - attempt);
@@ -50,6 +43,35 @@ export function errorText(thrown: unknown): string {
   if (omitted > 0) parts.splice(PARTS_MAX - FINAL_PARTS, omitted, note);
   const lengthMax = Math.min(PART_LENGTH_MAX, Math.floor(TEXT_LENGTH_MAX / parts.length) - 1);
   return parts.map(({ label, value }) => (label + describe(value)).slice(0, lengthMax)).join('\n');
+}
+
+/** Returns the stack traces of a thrown value and its root causes, or undefined if none has a trace. */
+export function stackText(thrown: unknown): string | undefined {
+  const parts = partsOf(thrown);
+  parts.splice(1, parts.length - FINAL_PARTS);
+  const frames = parts.map(({ value }) => framesOf(value));
+  if (frames.every((lines) => lines === '')) return undefined;
+  const lengthMax = Math.floor(STACK_LENGTH_MAX / parts.length) - 1;
+  const traces = parts.map(({ label, value }, i) => {
+    const heading = (label + describe(value)).slice(0, HEADING_LENGTH_MAX);
+    return (heading + frames[i]).slice(0, lengthMax);
+  });
+  return traces.join('\n');
+}
+
+/** Returns the text to store for a job that will not be retried. splitError() separates its two parts. */
+export function errorTextWithStack(thrown: unknown): string {
+  const stack = stackText(thrown);
+  return errorText(thrown) + (stack === undefined ? '' : STACK_SEPARATOR + stack);
+}
+
+/** Converts a stored error to the fields of JobInfo. */
+export function splitError<Text extends string | undefined>(
+  stored: Text,
+): { error: Text | string; stack?: string } {
+  const at = stored?.indexOf(STACK_SEPARATOR) ?? -1;
+  if (stored === undefined || at < 0) return { error: stored };
+  return { error: stored.slice(0, at), stack: stored.slice(at + STACK_SEPARATOR.length) };
 }
 
 /** Whether `thrown` is the reason of the aborted signal, or was caused by it. */
@@ -89,6 +111,12 @@ function nestedIn(value: unknown): Part[] {
   }
   nested.push({ label: 'caused by ', value: fieldOf(value, 'cause') });
   return nested.filter((part) => part.value !== undefined);
+}
+
+/** Returns the frames of a value's stack, each preceded by a line break. */
+function framesOf(value: unknown): string {
+  const stack = fieldOf(value, 'stack');
+  return typeof stack === 'string' ? (stack.match(/\n +at .*/g) ?? []).join('') : '';
 }
 
 function describe(value: unknown): string {

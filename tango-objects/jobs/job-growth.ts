@@ -11,6 +11,7 @@ import {
 import { isDataLimit } from '../../runtime/objects/records/change-errors.ts';
 import { contentOf } from '../base/stored-value.ts';
 import { type JobEntry, newJob } from './job-entry.ts';
+import { splitError } from './job-failure.ts';
 import {
   ABANDON,
   ADD,
@@ -146,8 +147,8 @@ function hasLargeOutcome(operation: Operation<unknown>): boolean {
 /**
  * How an attempt ends at the data limit. Results and errors count as data, but a job must always be able to
  * end, or a backlog that fills the log could never be cleared. Small outcomes are therefore always accepted.
- * If a larger outcome is rejected, an error is shortened, and a result fails its job.
- * If the log or the disk lacks space for another reason, a result waits for it, like any other change.
+ * If a larger outcome is rejected, an error loses its stack and is then shortened, and a result fails its
+ * job. If the log or the disk lacks space for another reason, a result waits for it, like any other change.
  *
  * Returns the operation to write in place of an operation that failed with `error`. Rethrows the error unless
  * a large outcome did not fit. For a result at the data limit, throws the kind of error that an unstorable
@@ -155,11 +156,15 @@ function hasLargeOutcome(operation: Operation<unknown>): boolean {
  */
 export function shortened<T>(operation: Operation<T>, error: unknown): Operation<T> {
   const isFull = codeOf(error) === 'ERR_LOG_FULL' || codeOf(error) === 'ERR_DISK_FULL';
-  if (!isFull || !hasLargeOutcome(operation)) throw error;
+  if (!isFull && codeOf(error) !== 'ERR_ENTRY_TOO_LARGE') throw error;
+  if (!hasLargeOutcome(operation)) throw error;
   if (hasResult(operation)) {
     throw isDataLimit(error) ? new Error('the data limit is reached', { cause: error }) : error;
   }
-  const text = `${(outcomeOf(operation) as string).slice(0, SMALL_OUTCOME_MAX - 1)}…`;
+  const { error: whole, stack } = splitError(outcomeOf(operation) as string);
+  // A change that is too large even without the stack may be so because of the job's data.
+  if (!isFull && stack === undefined && operation[0] === LATE_ERROR) throw error;
+  const text = stack === undefined ? `${whole.slice(0, SMALL_OUTCOME_MAX - 1)}…` : whole;
   const short: [...Operation<T>] = [...operation];
   short[operation[0] === LATE_ERROR ? 5 : 6] = text;
   return short;

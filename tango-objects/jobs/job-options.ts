@@ -15,8 +15,8 @@ export interface JobOptions {
    */
   readonly key?: string | undefined;
   /**
-   * The time until the job is due, in milliseconds, at least 0. For a repeating job, the time until its
-   * first run.
+   * The time until the job is due, in milliseconds. A negative number counts as 0. For a repeating job, the
+   * time until its first run.
    * @default `0`, or `everyMs` for a repeating job.
    */
   readonly delayMs?: number | undefined;
@@ -192,7 +192,7 @@ export function checkJob(options: JobOptions): CheckedOptions {
   const checked: Partial<Record<keyof JobOptions, FieldValue>> = { key };
   for (const name of FIELD_NAMES) {
     const field = JOB_FIELDS[name];
-    const value = options[name];
+    const value = name === 'delayMs' ? zeroIfNegative(options[name]) : options[name];
     if (value !== undefined) {
       field.check(name, value);
       checked[name] = value;
@@ -237,6 +237,11 @@ function checkName(name: string, value: unknown): void {
 function checkFraction(name: string, value: unknown): void {
   if (typeof value === 'number' && value >= 0 && value <= 1) return;
   throw invalid(name, value, 'a number from 0 to 1');
+}
+
+/** A duration that was computed from a deadline is negative once the deadline has passed. */
+export function zeroIfNegative<T>(ms: T): T | 0 {
+  return typeof ms === 'number' && ms < 0 ? 0 : ms;
 }
 
 /** Throws ERR_INVALID_ARGUMENT unless `ms` is a number from `minimum` to Number.MAX_SAFE_INTEGER. */

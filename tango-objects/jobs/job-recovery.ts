@@ -5,9 +5,9 @@ import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
 import { TIMER_MS_MAX } from './job-deadline.ts';
 import { recoverOperation } from './job-endings.ts';
-import { publishFailure } from './job-failure.ts';
 import { DRAIN, FLAG_THREADS, ThreadFlag } from './job-operation.ts';
-import { checkMs } from './job-options.ts';
+import { checkMs, zeroIfNegative } from './job-options.ts';
+import { reportFailure } from './job-reports.ts';
 import { type FailedAttempt, THREAD_ENDED } from './job-rules.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobsContext } from './jobs-context.ts';
@@ -20,7 +20,7 @@ export function knownThreads<T>(table: JobTable<T>): number[] {
 
 /** Retries, releases or fails the jobs of a dead thread, and removes its flags. */
 export async function recoverThread<T>(context: JobsContext<T>, thread: number): Promise<void> {
-  const { name, table, change, now, random } = context;
+  const { table, change, now, random } = context;
   // If several threads of one process have died, a job in any of them may have crashed the process.
   const dead = workingThreads(context, true).filter((other) => isSameProcess(thread, other));
   // The crash counts as shared for all these threads, except a thread that ran an isolated job. Other
@@ -36,7 +36,7 @@ export async function recoverThread<T>(context: JobsContext<T>, thread: number):
       recoverOperation(table(), thread, now(), random),
     );
     for (const { job, retriesLeft } of crashed) {
-      publishFailure(name(), job, retriesLeft, new Error(THREAD_ENDED));
+      reportFailure(context, job, retriesLeft, new Error(THREAD_ENDED));
     }
   }
 }
@@ -47,7 +47,7 @@ export async function drainProcess<T>(
   options: { readonly timeoutMs?: number | undefined },
 ): Promise<void> {
   checkKeys('drain', options, ['timeoutMs']);
-  const { timeoutMs } = options;
+  const timeoutMs = zeroIfNegative(options.timeoutMs);
   if (timeoutMs !== undefined) checkMs('timeoutMs', timeoutMs);
   const [first, last] = context.sessions?.ofProcess() ?? [0, 0];
   await context.change([DRAIN, first, last]);

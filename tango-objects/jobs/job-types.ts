@@ -26,6 +26,11 @@ export interface JobInfo<T> extends JobSchedule {
    * repeating job, inherits the error.
    */
   readonly error: string | undefined;
+  /**
+   * The stack traces of `error` and its causes, in at most 3,000 characters. The property exists only if the
+   * failed attempt was the last attempt of its run, and the thrown value had a stack.
+   */
+  readonly stack?: string;
 }
 
 /** The result of {@link TangoJobs.stats}. */
@@ -68,4 +73,6 @@ export interface JobStatus extends JobSchedule {
   readonly result: unknown;
   /** Why the last attempt failed, or undefined. See {@link JobInfo.error}. */
   readonly error: string | undefined;
+  /** Where `error` was thrown, if the failure was permanent. See {@link JobInfo.stack}. */
+  readonly stack?: string;
 }

@@ -4,7 +4,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import { mutableCopyOf } from '../base/stored-value.ts';
 import type { JobEntry } from './job-entry.ts';
-import { checkMs } from './job-options.ts';
+import { checkMs, zeroIfNegative } from './job-options.ts';
 
 /** A call with which a job's function ends its attempt: finish(), retryIn() or fail(). */
 export type JobEnding = 'finish' | { readonly delayMs: number } | { readonly error: unknown };
@@ -103,7 +103,8 @@ export class Job<T = unknown> {
    * Ends this attempt without counting it, and makes the job due again in `ms` milliseconds. What the job's
    * function returns or throws afterwards is ignored. In a transaction, it behaves like {@link retryInSync}.
    *
-   * @throws `ERR_INVALID_ARGUMENT` if `ms` is not a number of at least 0.
+   * @param ms A negative number counts as 0.
+   * @throws `ERR_INVALID_ARGUMENT` if `ms` is not a number.
    * @throws The errors of {@link finish}, if the attempt is already over.
    * @example
    * ```js
@@ -176,7 +177,8 @@ export class Job<T = unknown> {
   }
 }
 
-function postponement(delayMs: number): JobEnding {
+function postponement(ms: number): JobEnding {
+  const delayMs = zeroIfNegative(ms);
   checkMs('ms', delayMs);
   return { delayMs };
 }

@@ -9,6 +9,7 @@ import { PlaybackWaiters } from '../base/playback-waiters.ts';
 import { forReader } from '../base/stored-value.ts';
 import type { Outcome } from './job-attempt.ts';
 import { hasBegun } from './job-entry.ts';
+import { splitError } from './job-failure.ts';
 import { repeats } from './job-terms.ts';
 import type { JobsContext } from './jobs-context.ts';
 
@@ -91,8 +92,10 @@ export class ResultWaiters<T> extends PlaybackWaiters {
       if (!repeats(job.terms) || (isActive && job.number === run)) return undefined;
     }
     // Until its next run begins, a repeating job carries the error of a run that has failed permanently.
-    if (job.error !== undefined && (isOver || !hasBegun(job)))
-      return { error: new Error(job.error) };
+    if (job.error !== undefined && (isOver || !hasBegun(job))) {
+      const { error: message, ...trace } = splitError(job.error);
+      return { error: Object.assign(new Error(message), trace) };
+    }
     if (job.failure !== undefined && (job.kept?.isFailure ?? true))
       return { error: new Error('the job has failed') };
     if (job.kept === undefined || job.kept.pending !== undefined) return undefined;

@@ -38,6 +38,7 @@ import type { Job } from './job.ts';
 import { describeJobs } from './job-change.ts';
 import { checkUnambiguous } from './job-cron.ts';
 import { stateOf } from './job-entry.ts';
+import { splitError } from './job-failure.ts';
 import { jobsGrowth, outcomeOf, shortened } from './job-growth.ts';
 import {
   ABANDON,
@@ -250,7 +251,15 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
     if (job === undefined) return undefined;
     const { attempt, dueAt, error, kept, terms } = job;
     const [progress, result] = [forReader(job.progress), forReader(kept?.result)];
-    return { state: stateOf(job), attempt, dueAt, progress, result, error, ...scheduleOf(terms) };
+    return {
+      state: stateOf(job),
+      attempt,
+      dueAt,
+      progress,
+      result,
+      ...splitError(error),
+      ...scheduleOf(terms),
+    };
   }
 
   /**
@@ -352,7 +361,14 @@ export class TangoJobs<T = unknown> extends SlicedObject<Operation<T>> implement
   *iterate(state: JobStatus['state']): Iterable<JobInfo<T>> {
     this.ready();
     for (const { key, data, attempt, dueAt, error, terms } of this.#table.list(state)) {
-      yield { key, data: forReader(data), attempt, dueAt, error, ...scheduleOf(terms) };
+      yield {
+        key,
+        data: forReader(data),
+        attempt,
+        dueAt,
+        ...splitError(error),
+        ...scheduleOf(terms),
+      };
     }
   }
 

@@ -188,7 +188,9 @@ export class TangoPool<M = TaskModule> implements AsyncDisposable {
   close(options: PoolCloseOptions = {}): Promise<void> {
     return runTimeSliced(async () => {
       checkKeys('close', options, ['drain', 'timeoutMs']);
-      const { drain = true, timeoutMs } = options;
+      const { drain = true, timeoutMs: ms } = options;
+      // A timeout that was computed from a deadline may be fractional or negative.
+      const timeoutMs = typeof ms === 'number' ? Math.max(0, Math.ceil(ms)) : ms;
       if (typeof drain !== 'boolean') throw invalid('drain', drain, 'a boolean');
       if (timeoutMs !== undefined) checkInteger('timeoutMs', timeoutMs, 0, CLOSE_MS_MAX);
       this.#closing ??= inRootContext(() => this.#close());

@@ -186,7 +186,11 @@ test('retryIn() uses no attempt, and the postponed attempt cannot end the next a
   const attempts: Job[] = [];
   const { jobs, result } = await setUp(async (job) => {
     if (attempts.push(job) < 3) return void job.retryIn(0);
-    const calls = [() => attempts[1].finish(), () => job.retryIn(-1), () => job.progress(() => {})];
+    const calls = [
+      () => attempts[1].finish(),
+      () => job.retryIn(Number.NaN),
+      () => job.progress(() => {}),
+    ];
     return [job.attempt, ...(await Promise.all(calls.map(errorOf)))];
   }, 2);
   await jobs.add(0, { ...KEPT, retries: 0 });
@@ -196,6 +200,14 @@ test('retryIn() uses no attempt, and the postponed attempt cannot end the next a
     'ERR_INVALID_ARGUMENT',
     'ERR_INVALID_ARGUMENT',
   ]);
+});
+
+test('a negative delay or timeout counts as 0', async () => {
+  let calls = 0;
+  const { jobs, result } = await setUp((job) => (++calls === 1 ? job.retryIn(-2.5) : calls));
+  await jobs.add(0, { ...KEPT, delayMs: -2.5 });
+  assert.is(await result(), 2);
+  await within(TIMEOUT_MS, 'the drain', jobs.drain({ timeoutMs: -2.5 }));
 });
 
 test('fail() skips the retries and is published once, and runNow() reruns the job', async () => {

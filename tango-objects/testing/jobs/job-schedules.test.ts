@@ -113,7 +113,9 @@ test('a job that cannot be scheduled is listed as failed, until a worker can sch
   const stop = new AbortController();
   const warnings: string[] = [];
   const { emitWarning } = process;
-  process.emitWarning = (text) => void warnings.push(`${text}`);
+  process.emitWarning = (text) => {
+    if (!`${text}`.startsWith('a job has failed')) warnings.push(`${text}`);
+  };
   try {
     const work = jobs.work((job) => endings[job.key]?.(job), stop);
     await until('all jobs are reported', () => warnings.length === 4);

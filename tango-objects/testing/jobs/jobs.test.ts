@@ -220,7 +220,7 @@ test('rejects invalid arguments before appending anything', async () => {
   const bad: (() => unknown)[] = [
     () => jobs.add(1, { key: '' }),
     () => jobs.add(1, { key: 5 as never }),
-    () => jobs.add(1, { delayMs: -1 }),
+    () => jobs.add(1, { delayMs: Number.NaN }),
     () => jobs.add(1, { priority: 1.5 }),
     () => jobs.add(1, { retries: -1 }),
     () => jobs.add(1, { backoffMs: Number.NaN }),
@@ -232,7 +232,7 @@ test('rejects invalid arguments before appending anything', async () => {
     () => jobs.list('finished' as never),
     () => jobs.work('f' as never),
     () => jobs.work(() => {}, { concurrency: 0 }),
-    () => jobs.drain({ timeoutMs: -1 }),
+    () => jobs.drain({ timeoutMs: Number.NaN }),
   ];
   const tail = tango.log.tailSync();
   for (const call of bad) assert.is(await codeOf(call), 'ERR_INVALID_ARGUMENT', `${call}`);

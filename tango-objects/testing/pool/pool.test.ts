@@ -327,11 +327,11 @@ pools('validates its options', async () => {
     assert.is(await codeOf(() => pool.run('same', 1, wrong as object)), 'ERR_INVALID_ARGUMENT');
   }
   assert.is(await codeOf(() => pool.onceBelow(0)), 'ERR_INVALID_ARGUMENT');
-  assert.is(await codeOf(() => pool.close({ timeoutMs: -1 })), 'ERR_INVALID_ARGUMENT');
+  assert.is(await codeOf(() => pool.close({ timeoutMs: Number.NaN })), 'ERR_INVALID_ARGUMENT');
   assert.is(await pool.run('same', 1), 1, 'the pool is still open');
   await pool.close();
   await until('its threads are detached', () => tango.stats().attached === 1);
-  await tango.pool({ module: MODULE, maxThreads: 3 }).close();
+  await tango.pool({ module: MODULE, maxThreads: 3 }).close({ timeoutMs: -2.5 });
   await tango.close();
   assert.is(await code({ maxThreads: 1 }), 'ERR_CLOSED');
 });
