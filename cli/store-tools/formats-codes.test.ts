@@ -36,9 +36,9 @@ import { PROGRESS_FIELDS } from '../../tango-objects/upgrades/upgrade.ts';
 import { FORMAT_CODES } from './testing/format-codes.ts';
 
 const DECISION =
-  'The stored data has changed, and earlier versions would not understand it. If the newest format ' +
-  'is not released yet, add these rows to its list in testing/format-codes.ts. Otherwise start a new ' +
-  'format (docs/reference/format.md#changing-the-format). Removed rows must stay readable.';
+  'The stored data has changed, and earlier versions would not understand it. Formats 1 to 3 ' +
+  'are released, so these rows belong to a later format in testing/format-codes.ts ' +
+  '(docs/reference/format.md#changing-the-format). Removed rows must stay readable.';
 const CODES = Array.from({ length: 128 }, (_, code) => code);
 /** Operations are probed up to this length. */
 const LENGTH_MAX = 24;

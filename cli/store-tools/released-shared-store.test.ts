@@ -9,7 +9,6 @@ import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
-import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
@@ -116,34 +115,28 @@ async function runGroup(tango: Tango): Promise<string[]> {
 }
 
 for (const processes of [false, true]) {
-  inLongRun(released)(
-    `d4e95d9: tables, jobs and versions, with processes=${processes}`,
-    async () => {
-      const directory = temporaryDirectory();
-      writeFileSync(
-        join(directory, 'log'),
-        gunzipSync(readFileSync(join(FOLDER, 'killed.log.gz'))),
-      );
-      cpSync(join(FOLDER, 'processes'), join(directory, 'processes'), { recursive: true });
-      assert.match(await verifyStore(directory), /^ok: /);
-      // Open the original store first, then reopen it from the checkpoint that this version wrote.
-      for (const isOriginal of [true, false]) {
-        await using tango = await open({ directory, processes });
-        await checkUpgrades(tango);
-        await checkMaps(tango);
-        await checkJobs(tango);
-        assert.is((await tango.object(Visits, 'visits')).total, 11);
-        if (!isOriginal)
-          assert.equal(await runGroup(tango), ['before 1', 'before 2', 'after 1', 'after 2']);
-        await tango.checkpoint();
-      }
-      {
-        await using tango = await open({ directory, processes });
-        const read = async () => (await tango.object(EarlierVisits, 'visits')).total;
-        assert.is(await codeOf(read), 'ERR_OLD_VERSION');
-      }
-    },
-  );
+  released(`d4e95d9: tables, jobs and versions, with processes=${processes}`, async () => {
+    const directory = temporaryDirectory();
+    writeFileSync(join(directory, 'log'), gunzipSync(readFileSync(join(FOLDER, 'killed.log.gz'))));
+    cpSync(join(FOLDER, 'processes'), join(directory, 'processes'), { recursive: true });
+    assert.match(await verifyStore(directory), /^ok: /);
+    // Open the original store first, then reopen it from the checkpoint that this version wrote.
+    for (const isOriginal of [true, false]) {
+      await using tango = await open({ directory, processes });
+      await checkUpgrades(tango);
+      await checkMaps(tango);
+      await checkJobs(tango);
+      assert.is((await tango.object(Visits, 'visits')).total, 11);
+      if (!isOriginal)
+        assert.equal(await runGroup(tango), ['before 1', 'before 2', 'after 1', 'after 2']);
+      await tango.checkpoint();
+    }
+    {
+      await using tango = await open({ directory, processes });
+      const read = async () => (await tango.object(EarlierVisits, 'visits')).total;
+      assert.is(await codeOf(read), 'ERR_OLD_VERSION');
+    }
+  });
 }
 
 released.run();

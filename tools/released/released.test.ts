@@ -1,12 +1,10 @@
 /** Checks that the programs, types and flags of released commits still work (README.md). */
-import { execFile } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { runExamples } from '../docs/api/run-examples.ts';
 import { ROOT, testPages } from '../docs/test-pages.ts';
 
@@ -14,22 +12,13 @@ const FOLDER = 'tools/released';
 
 const released = suite('released');
 
+const FILES = readdirSync(join(ROOT, FOLDER));
 /** The commits whose types and flags are recorded. */
-const COMMITS = ['043dbf7', '51ba2f9', 'd4e95d9'];
-const PAGES = [
-  '419e9ec',
-  '419e9ec-examples',
-  ...COMMITS.flatMap((commit) => [commit, `${commit}-types`]),
-  '51ba2f9-examples',
-];
-/** The programs of these pages run only in the long run. */
-const SLOW_PAGES = [
-  '51ba2f9-adapters',
-  '51ba2f9-moving',
-  'd4e95d9-adapters',
-  'd4e95d9-examples',
-  'd4e95d9-moving',
-];
+const COMMITS = FILES.flatMap((name) => /^(\w+)-flags\.json$/.exec(name)?.[1] ?? []);
+const PAGES = FILES.filter((name) => name.endsWith('.md') && name !== 'README.md').map(
+  (name) => `${FOLDER}/${name}`,
+);
+const API_PAGES = PAGES.filter((path) => path.endsWith('-api.md'));
 
 /**
  * An error may have a code that is newer than a release. The pages check separately that TangoErrorCode still
@@ -56,29 +45,41 @@ function addTypes(folder: string): void {
 
 testPages(
   released,
-  [...PAGES, ...SLOW_PAGES].map((name) => `${FOLDER}/${name}.md`),
-  (programs, path) => someOf(programs, SLOW_PAGES.some((name) => path.includes(name)) ? 0 : 1),
+  PAGES.filter((path) => !API_PAGES.includes(path)),
+  (all) => all,
   addTypes,
 );
 
-inLongRun(released)('the examples of the API reference of d4e95d9 run', async () => {
-  const path = `${FOLDER}/d4e95d9-api.md`;
-  const fences = readFileSync(join(ROOT, path), 'utf8').match(/^```js\n[\s\S]*?^```$/gm) ?? [];
-  assert.ok(fences.length > 0, 'the page has examples');
-  const examples = fences.map((text, i) => ({ label: `${path}: example ${i + 1}`, text }));
-  assert.equal(await runExamples(examples), []);
-});
+for (const path of API_PAGES) {
+  released(`the examples of ${path} run`, async () => {
+    const fences = readFileSync(join(ROOT, path), 'utf8').match(/^```js\n[\s\S]*?^```$/gm) ?? [];
+    assert.ok(fences.length > 0, 'the page has examples');
+    const examples = fences.map((text, i) => ({ label: `${path}: example ${i + 1}`, text }));
+    assert.equal(await runExamples(examples), []);
+  });
+}
+
+/** Caches the help of each command, because most commands are in several releases. */
+const helpTexts = new Map<string, string>();
+
+function helpOf(command: string): string {
+  const args = [join(ROOT, 'dist/bench/tangolog.js'), ...command.split(' '), '--help'];
+  const text = helpTexts.get(command) ?? execFileSync(process.execPath, args, { encoding: 'utf8' });
+  helpTexts.set(command, text);
+  return text;
+}
 
 for (const commit of COMMITS) {
   const flags: Record<string, string[]> = JSON.parse(
     readFileSync(join(ROOT, FOLDER, `${commit}-flags.json`), 'utf8'),
   );
-  for (const [command, names] of someOf(Object.entries(flags), 2)) {
-    released(`tangolog ${command} has the flags of ${commit}`, async () => {
-      const args = [join(ROOT, 'dist/bench/tangolog.js'), ...command.split(' '), '--help'];
-      const { stdout } = await promisify(execFile)(process.execPath, args);
+  for (const [command, names] of Object.entries(flags)) {
+    released(`tangolog ${command} has the flags of ${commit}`, () => {
+      // An unknown command prints the general help.
+      assert.match(helpOf(command), `tangolog ${command}`);
+      const current = new Set(helpOf(command).match(/--[\w-]+/g));
       assert.equal(
-        names.filter((name) => !stdout.includes(name)),
+        names.filter((name) => !current.has(name)),
         [],
       );
     });

@@ -1,7 +1,7 @@
 /**
  * Everything that a store or a cluster may contain, grouped by the format that introduced it.
- * formats-codes.test.ts compares these lists with the code. The list of a released format never changes:
- * see docs/reference/format.md.
+ * formats-codes.test.ts compares these lists with the code. Formats 1 to 3 are released, so their lists
+ * never change: see docs/reference/format.md.
  *
  * An operation's row reads `TYPE operation CODE: LENGTH`, where the length counts the code and all fields.
  * `any` in place of a code or a length means that the type accepts any value there. A later row replaces an
