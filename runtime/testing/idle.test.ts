@@ -1,4 +1,4 @@
-/** An open log that is not in use consumes almost no CPU time. */
+/** An open log that is not in use rarely wakes its threads, and none of them spins. */
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -8,12 +8,14 @@ import { open } from '../open.ts';
 import type { Tango } from '../tango.ts';
 import { AttachedWorker } from './attached-worker.ts';
 
-const QUIET_MS = IS_LONG ? 1500 : 300;
+const QUIET_MS = IS_LONG ? 1500 : 500;
 /** The delay before each measurement, so that leftover work can finish. */
 const SETTLE_MS = IS_LONG ? 300 : 100;
 const TRIES = 30;
-/** The maximum CPU usage, as a fraction of one core. */
-const SHARE_MAX = 0.05;
+/** The idle process wakes about 10 times per second. With housekeeping at full rate, it wakes 190 times. */
+const WAKE_UPS_PER_S_MAX = 30;
+/** A thread that spins has no wake-ups, but uses at least this fraction of a core. */
+const SPINNING_SHARE = 0.05;
 const DEADLINE_MS = 20_000;
 const LOAD_ENTRIES = IS_LONG ? 10_000 : 1000;
 
@@ -32,13 +34,16 @@ idle.after(async () => {
   await within(DEADLINE_MS, 'the close', tango.close());
 });
 
-/** Measures the CPU time of the whole process over `ms`, as a fraction of one core. */
-async function share(ms: number): Promise<number> {
-  const start = performance.now();
-  const before = process.cpuUsage();
-  await sleep(ms);
-  const { user, system } = process.cpuUsage(before);
-  return (user + system) / 1000 / (performance.now() - start);
+/** Measures the wake-ups of all threads, and their CPU time as a fraction of one core. */
+async function measure(): Promise<{ wakeUpsPerS: number; share: number }> {
+  const startMs = performance.now();
+  const cpuBefore = process.cpuUsage();
+  const sleepsBefore = process.resourceUsage().voluntaryContextSwitches;
+  await sleep(QUIET_MS);
+  const sleeps = process.resourceUsage().voluntaryContextSwitches - sleepsBefore;
+  const { user, system } = process.cpuUsage(cpuBefore);
+  const seconds = (performance.now() - startMs) / 1000;
+  return { wakeUpsPerS: sleeps / seconds, share: (user + system) / 1e6 / seconds };
 }
 
 /**
@@ -47,14 +52,16 @@ async function share(ms: number): Promise<number> {
  * quiet.
  */
 async function checkQuiet(when: string): Promise<void> {
-  const shares: string[] = [];
+  const results: string[] = [];
   for (let i = 0; i < TRIES; i++) {
     await sleep(SETTLE_MS);
-    const used = await share(QUIET_MS);
-    if (used < SHARE_MAX) return;
-    shares.push(`${(100 * used).toFixed(2)} %`);
+    const { wakeUpsPerS, share } = await measure();
+    if (wakeUpsPerS <= WAKE_UPS_PER_S_MAX && share < SPINNING_SHARE) return;
+    results.push(
+      `${wakeUpsPerS.toFixed(0)} wake-ups/s and ${(100 * share).toFixed(2)} % of a core`,
+    );
   }
-  assert.unreachable(`${when}: ${shares.join(', ')} of a core`);
+  assert.unreachable(`${when}: ${results.join(', ')}`);
 }
 
 idle('is idle while no thread makes a request', async () => {
