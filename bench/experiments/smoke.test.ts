@@ -119,7 +119,7 @@ function isOfMissingPeer(column: string): boolean {
   return STORES.some((one) => one === store) && rejectionReason(objects, { store }) !== undefined;
 }
 
-/** Checks only that the results exist and are positive, because a busy machine must not fail the test. */
+/** Checks only that the results exist and are in range, because a busy machine must not fail the test. */
 function checkRun({ name, results }: ExperimentRun): void {
   assert.ok(results.length > 0, `${name} has results`);
   for (const [released, columns] of Object.entries(RELEASED[name] ?? {})) {
@@ -132,7 +132,10 @@ function checkRun({ name, results }: ExperimentRun): void {
     assert.ok(result.evidence && result.evidence.busyThreads > 0, JSON.stringify(result));
     // A percentage may be zero.
     if (result.unit === '%') assert.ok(value >= 0 && value <= 100, JSON.stringify(result));
-    const figures = [result.unit === '%' ? 1 : value, limit, ratio];
+    // The heap shrinks if more of the earlier experiments' memory is collected than this experiment retains.
+    const isHeapDifference = result.unit === 'bytes' && result.name.endsWith('memory');
+    assert.ok(Number.isFinite(value), JSON.stringify(result));
+    const figures = [result.unit === '%' || isHeapDifference ? 1 : value, limit, ratio];
     for (const figure of [...figures, ...Object.values(details), ...Object.values(peers)]) {
       assert.ok(Number.isFinite(figure) && figure > 0, JSON.stringify(result));
     }
