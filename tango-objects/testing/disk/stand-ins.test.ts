@@ -232,10 +232,12 @@ for (const processes of [false, true]) {
 }
 
 standIns('a small log reclaims its memory in a loop of blocking calls', async () => {
+  // The log may request threads under this load, but must not depend on them.
+  mayStart = false;
   const tango = logs.add(await open({ logBytes: 2 ** 20, entryBytesMax: 4096 }));
   const map = await tango.map('map');
   for (let i = 0; i < 3000; i++) map.setSync(i % 10, 'x'.repeat(1000));
-  assert.equal([map.size, started()], [10, []]);
+  assert.is(map.size, 10);
 });
 
 inLongRun(standIns)('a stack overflow in a blocking call does not fail the store', async () => {
