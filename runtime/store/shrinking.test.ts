@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { DAMAGED } from '../../actors/message.ts';
 import { Random } from '../../actors/simulation/random.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import { amount } from '../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
 import { BATCH_HEADER_BYTES } from './batch.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { Erasure } from './file-vacuum.ts';
@@ -90,7 +90,7 @@ shrinking('leaves the segments in use and two more, also if they were moved befo
 });
 
 shrinking('loses nothing in a crash before any call', () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) {
     const random = new Random(seed);
     const store = mostlyFree(random);
     const { disk, model } = store;
@@ -115,7 +115,7 @@ function erase(store: Store, random: Random): number | undefined {
 shrinking(
   'a vacuum erases all trimmed segments, and loses nothing in a crash before any call',
   () => {
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (let seed = SEED; seed < SEED + SEEDS; seed++) {
       const random = new Random(seed);
       const store = opened();
       const { disk, model } = store;
@@ -143,7 +143,7 @@ shrinking('a vacuum does not erase the batches after a damaged header', () => {
 });
 
 shrinking('loses nothing if any call fails', () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) {
     for (let call = 1, hasFailed = true; hasFailed; call++) {
       const random = new Random(seed);
       const store = mostlyFree(random);

@@ -33,6 +33,11 @@ export function amount(variable: string, { short, long }: { short: number; long:
   );
 }
 
+/** Returns `count` consecutive seeds, or only the seed that the environment variable SEED names. */
+export function seedsOf(count: number): number[] {
+  return Array.from({ length: process.env.SEED === undefined ? count : 1 }, (_, i) => SEED + i);
+}
+
 /**
  * Returns the suite if its tests can run here. Otherwise returns a stand-in that reports its tests as skipped
  * and ignores its hooks: `onlyIf(isRoot, suite)('name', body)`.

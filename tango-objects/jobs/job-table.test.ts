@@ -1,6 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
+import { IS_LONG, seedsOf } from '../../shared-memory/testing/amounts.ts';
 import { forReader } from '../base/stored-value.ts';
 import {
   abandonOperation,
@@ -140,8 +141,7 @@ function checkUndo(jobs: Jobs, now: number): void {
 }
 
 tables('takes the same jobs as a simple model, across checkpoints and undone changes', () => {
-  const { SEED, LONG } = process.env;
-  for (const seed of SEED ? [Number(SEED)] : Array(LONG ? 100 : 8).keys()) {
+  for (const seed of seedsOf(IS_LONG ? 100 : 8)) {
     try {
       compareWithModel(seed);
     } catch (error) {

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
-import { amount } from '../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
 import type { ViewEntries } from '../tables/table-access.ts';
 import type { Tango } from '../tango.ts';
 import {
@@ -22,7 +22,6 @@ import { TangoSortedMap } from './tango-sorted-map.ts';
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 8 * MIB, attachMax: 16, link: 'direct' });
 const indexedTables = suite('indexed tables');
-const SEED = Number(process.env.SEED ?? 1);
 const RUNS = amount('RUNS', { short: 2, long: 10 });
 const ROUNDS = 5;
 const STEPS_PER_ROUND = 40;

@@ -6,7 +6,7 @@ import { Random } from '../../actors/simulation/random.ts';
 import { withoutSharing } from '../../runtime/objects/base/index-memory.ts';
 import type { Rebase, Steps } from '../../runtime/objects/base/table-state.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import { amount } from '../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
 import { contentOf, toStored } from '../base/stored-value.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import { KeyedMap, keyIdOf } from '../collections/keyed-map.ts';
@@ -20,7 +20,6 @@ import { EntryTableHooks } from './table-hooks.ts';
 import { TABLE_BYTES_MAX } from './table-layout.ts';
 
 const overlay = suite('overlay');
-const SEED = Number(process.env.SEED ?? 1);
 const RUNS = amount('RUNS', { short: 3, long: 18 });
 const STEPS = 2500;
 const TIMES = 100;

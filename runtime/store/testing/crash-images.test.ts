@@ -4,11 +4,10 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { CrashHistory } from './crash-history.ts';
 
 const IMAGES = amount('IMAGES', { short: 2000, long: 100_000 });
-const { SEED } = process.env;
 
 const crashImages = suite('crash images');
 
@@ -24,10 +23,10 @@ function run(seed: number): CrashHistory {
 }
 
 crashImages('contain all synced data and nothing that was never written', () => {
-  if (SEED !== undefined) return void run(Number(SEED));
+  if (process.env.SEED !== undefined) return void run(SEED);
   let images = 0;
   const found = { cut: 0, unsynced: 0 };
-  for (let seed = 1; images < IMAGES; seed++) {
+  for (let seed = SEED; images < IMAGES; seed++) {
     const history = run(seed);
     images += history.images;
     found.cut += history.found.cut;

@@ -7,7 +7,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
-import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
 import {
   CONFIGURATIONS,
   type Configuration,
@@ -90,7 +90,7 @@ for (const name of CONFIGURATION === undefined ? WALKED : []) {
     const configuration = configurationOf(name);
     assert.ok(configuration);
     const explorer = new Explorer(configuration);
-    for (let seed = 1; seed <= WALKS; seed++) {
+    for (let seed = SEED; seed < SEED + WALKS; seed++) {
       const random = new Random(seed);
       const walk = explorer.walk((count) => random.below(count));
       assert.ok(walk.length > configuration.processes.length);

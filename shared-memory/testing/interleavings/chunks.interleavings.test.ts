@@ -11,7 +11,7 @@ import { FIRST_REFERENCE, REFERENCE_SHIFT, UNIT_HEADER_BYTES } from '../../slots
 import { Staging } from '../../staging.ts';
 import { UnitMemory } from '../../unit-memory.ts';
 import { WORD_BYTES } from '../../words.ts';
-import { inLongRun, someOf } from '../amounts.ts';
+import { inLongRun, SEED, someOf } from '../amounts.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program } from './machine.ts';
 import { allocateSmallUnit, referenceTo, viewsOn } from './unit-programs.ts';
@@ -168,7 +168,7 @@ for (const kills of someOf([0, 1], 1)) {
 
 chunks('random executions have no race by vector clocks', () => {
   const setup = (): Program => program(stagesSmall(true), LONG);
-  sample('chunks priorities', setup, { seed: 6, executions: 500, kills: 1, priorityChanges: 3 });
+  sample('chunks priorities', setup, { seed: SEED, executions: 500, kills: 1, priorityChanges: 3 });
 });
 
 chunks('finds a used limit that is raised after the reference is published', () => {

@@ -6,7 +6,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { allocateSequencer, SequencerMemory } from '../../sequencer-memory.ts';
-import { someOf } from '../amounts.ts';
+import { SEED, someOf } from '../amounts.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program } from './machine.ts';
 import { note } from './thread-history.ts';
@@ -87,7 +87,7 @@ for (const kills of someOf([0, 1], 1)) {
 }
 
 grants('random executions have no race by vector clocks', () => {
-  sample('grants uniform', () => program(passing), { seed: 7, executions: 300, kills: 1 });
+  sample('grants uniform', () => program(passing), { seed: SEED, executions: 300, kills: 1 });
 });
 
 grants('finds a reader that does not check the tail again', () => {

@@ -9,7 +9,7 @@ import {
   PUBLISHED_OFFSET,
 } from '../../mailbox.ts';
 import { WORD_BYTES } from '../../words.ts';
-import { someOf } from '../amounts.ts';
+import { SEED, someOf } from '../amounts.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program, StateView } from './machine.ts';
 import { note } from './thread-history.ts';
@@ -200,8 +200,13 @@ mailbox('a successor of the receiver gets everything that was not released', () 
 
 mailbox('random executions have no race by vector clocks', () => {
   const setup = (): Program => senders(PADDED);
-  sample('mailbox uniform', setup, { seed: 1, executions: 500, kills: 1 });
-  sample('mailbox priorities', setup, { seed: 2, executions: 500, kills: 1, priorityChanges: 3 });
+  sample('mailbox uniform', setup, { seed: SEED, executions: 500, kills: 1 });
+  sample('mailbox priorities', setup, {
+    seed: SEED,
+    executions: 500,
+    kills: 1,
+    priorityChanges: 3,
+  });
 });
 
 mailbox('finds a record that is published before it is filled', () => {

@@ -10,7 +10,7 @@ import { LOCK_OFFSET } from '../../sequencer-layout.ts';
 import { allocateSequencer, SequencerMemory } from '../../sequencer-memory.ts';
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { WORD_BYTES } from '../../words.ts';
-import { someOf } from '../amounts.ts';
+import { SEED, someOf } from '../amounts.ts';
 import { enterFlight, leaveFlight } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program, StateView } from './machine.ts';
@@ -370,7 +370,7 @@ for (const kills of someOf([1, 0], 1)) {
 }
 
 locks('random executions have no race by vector clocks', () => {
-  const options = { seed: 7, executions: 300, kills: 1 };
+  const options = { seed: SEED, executions: 300, kills: 1 };
   sample('lock uniform', locking, options);
   sample('seal and grant uniform', () => sealing(grantLocked), options);
   sample('rebuild uniform', () => rebuilding(buildSteps), options);

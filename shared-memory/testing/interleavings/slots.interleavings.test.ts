@@ -8,7 +8,7 @@ import { CLAIM_LIMIT, SlotOutcome, SlotWord, UNIT_HEADER_BYTES } from '../../slo
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { UnitMemory } from '../../unit-memory.ts';
 import { raiseLong } from '../../words.ts';
-import { someOf } from '../amounts.ts';
+import { SEED, someOf } from '../amounts.ts';
 import { enterFlight, leaveFlight } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program, Region } from './machine.ts';
@@ -328,8 +328,8 @@ for (const kills of someOf([1, 0], 1)) {
 
 slots('random executions have no race by vector clocks', () => {
   const setup = (): Program => nextLap(readWell, [0, 2]);
-  sample('next lap uniform', setup, { seed: 3, executions: 500, kills: 1 });
-  sample('two writers priorities', twoWriters, { seed: 4, executions: 500, priorityChanges: 3 });
+  sample('next lap uniform', setup, { seed: SEED, executions: 500, kills: 1 });
+  sample('two writers priorities', twoWriters, { seed: SEED, executions: 500, priorityChanges: 3 });
 });
 
 slots('finds a reader that does not confirm', () => {

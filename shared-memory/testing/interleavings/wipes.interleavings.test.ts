@@ -11,7 +11,7 @@ import { SlotWord } from '../../slots-layout.ts';
 import { allocateThreadTable, ThreadTable } from '../../thread-table.ts';
 import { UnitMemory } from '../../unit-memory.ts';
 import { allocateRegisters, WriteOnceRegisters } from '../../write-once-registers.ts';
-import { someOf } from '../amounts.ts';
+import { SEED, someOf } from '../amounts.ts';
 import { enterFlight, inFlight, leaveFlight } from '../flights.ts';
 import { assertFinds, explore, sample } from './explorer.ts';
 import type { Program } from './machine.ts';
@@ -162,7 +162,7 @@ for (const kills of someOf([0, 1], 1)) {
 
 wipes('random executions have no race by vector clocks', () => {
   const setup = (): Program => wiping({ writers: 2 });
-  sample('wipe uniform', setup, { seed: 6, executions: 500, kills: 1 });
+  sample('wipe uniform', setup, { seed: SEED, executions: 500, kills: 1 });
 });
 
 // With race detection on, the late write may instead be reported as a race with the clearing of the slot.

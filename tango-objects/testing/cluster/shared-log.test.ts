@@ -10,7 +10,7 @@ import { Random } from '../../../actors/simulation/random.ts';
 import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.ts';
 import type { MemoryLog } from '../../../runtime/cluster/testing/memory-log.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';
-import { amount } from '../../../shared-memory/testing/amounts.ts';
+import { amount, seedsOf } from '../../../shared-memory/testing/amounts.ts';
 import { Tango } from '../../tango.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
 import { historyOf, ListTransactions, type Note } from './list-transactions.ts';
@@ -89,9 +89,7 @@ async function run(seed: number): Promise<void> {
   }
 }
 
-const { SEED } = process.env;
-const seeds = SEED === undefined ? Array.from({ length: SEEDS }, (_, i) => i + 1) : [Number(SEED)];
-for (const seed of seeds) {
+for (const seed of seedsOf(SEEDS)) {
   shared(`seed ${seed}`, async () => {
     try {
       await run(seed);

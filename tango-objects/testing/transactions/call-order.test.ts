@@ -9,7 +9,7 @@ import { runInNewContext } from 'node:vm';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
-import { someOf } from '../../../shared-memory/testing/amounts.ts';
+import { IS_LONG, seedsOf } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
@@ -18,7 +18,7 @@ import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 60_000;
 const CALLS = 200;
-const SEEDS = process.env.SEED === undefined ? someOf([1, 2, 3], 1) : [Number(process.env.SEED)];
+const SEEDS = seedsOf(IS_LONG ? 3 : 1);
 /** The key to which every call writes its number. */
 const LAST = 'last call';
 

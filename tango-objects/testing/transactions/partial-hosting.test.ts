@@ -15,7 +15,7 @@ import {
 } from '../../../runtime/objects/records/record.ts';
 import { decodeValue } from '../../../runtime/objects/values/value-codec.ts';
 import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
-import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { amount, inLongRun, seedsOf } from '../../../shared-memory/testing/amounts.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
 import { forgetVerdicts, OpenedLogs } from '../support/opened-logs.ts';
@@ -246,12 +246,10 @@ async function randomRun(seed: number, steps: number): Promise<void> {
   }
 }
 
-const SEED = Number(process.env.SEED ?? 0);
 const SEEDS = amount('SEEDS', { short: 2, long: 100 });
 
 hosting(`threads that host different subsets of the objects agree, ${SEEDS} seeds`, async () => {
-  const first = SEED > 0 ? SEED : 1;
-  for (let seed = first; seed < first + (SEED > 0 ? 1 : SEEDS); seed++) {
+  for (const seed of seedsOf(SEEDS)) {
     await randomRun(seed, 120);
     await logs.close();
   }
