@@ -67,8 +67,14 @@ counters('keeps records of different threads on different pairs of cache lines',
 
 counters('rejects threads that have no record', () => {
   const table = tableOn(freshBuffer());
-  assert.throws(() => table.countersOf(THREADS));
-  assert.throws(() => table.read(-1));
+  assert.throws(
+    () => table.countersOf(THREADS),
+    (error: unknown) => error instanceof RangeError,
+  );
+  assert.throws(
+    () => table.read(-1),
+    (error: unknown) => error instanceof RangeError,
+  );
 });
 
 counters.run();

@@ -59,8 +59,8 @@ random('below and pick produce every valid value and no other', () => {
   const picked = new Set<string>();
   for (let i = 0; i < 100; i++) picked.add(source.pick(['a', 'b', 'c']));
   assert.is(picked.size, 3);
-  assert.throws(() => source.below(0));
-  assert.throws(() => source.pick([]));
+  assert.throws(() => source.below(0), /n must be from 1/);
+  assert.throws(() => source.pick([]), /must not be empty/);
 });
 
 random('chance follows its probability, with one draw for each', () => {

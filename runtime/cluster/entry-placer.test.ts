@@ -30,7 +30,7 @@ placing(
         slots.tryWriteGranted = () => {
           throw new Error('it dies');
         };
-        assert.throws(() => run(placer.place(position, entryOf(position))), 'it dies');
+        assert.throws(() => run(placer.place(position, entryOf(position))), /it dies/);
         assert.is(client.tail(), position);
         slots.tryWriteGranted = write;
       }

@@ -198,8 +198,8 @@ disk('closes a descriptor once, and does not use it afterwards', () => {
   assert.is(calls.filter((name) => name === 'closeSync').length, 1);
   // This file gets the descriptor number of the closed file.
   const other = fs.openSync(join(path, 'other'), 'w');
-  assert.throws(() => file.write(bytes('a'), 0));
-  assert.throws(() => file.sync());
+  assert.throws(() => file.write(bytes('a'), 0), /"fd" is out of range/);
+  assert.throws(() => file.sync(), /"fd" is out of range/);
   fs.closeSync(other);
   assert.is(contents('other'), '');
 });

@@ -13,6 +13,8 @@ const values = suite('stored value');
 
 values.after.each(() => logs.close());
 
+const isTypeError = (error: unknown): boolean => error instanceof TypeError;
+
 interface Week {
   days: number[];
   note?: string;
@@ -124,17 +126,17 @@ values('throws a TypeError where a value that was read is modified', async () =>
   const tango = await logs.open();
   await setAll(tango);
   for (const read of await readersOf(tango)) {
-    assert.throws(() => read().days.sort(), TypeError, read.toString());
+    assert.throws(() => read().days.sort(), isTypeError, read.toString());
     assert.throws(() => {
       read().note = 'changed';
-    }, TypeError);
+    }, isTypeError);
     assert.equal(read(), week(), read.toString());
   }
   const other = await logs.attach(tango);
   for (const read of await readersOf(other)) assert.equal(read(), week());
   await tango.forget(await tango.checkpoint());
   for (const read of await readersOf(await logs.attach(tango))) {
-    assert.throws(() => read().days.sort(), TypeError, read.toString());
+    assert.throws(() => read().days.sort(), isTypeError, read.toString());
     assert.equal(read(), week());
   }
 });
@@ -233,7 +235,7 @@ values('isolates the consumers of feeds and watches from each other', async () =
   for (const watch of watches) {
     const { value } = await watch.next();
     assert.is(value?.path, '/a');
-    assert.throws(() => Object.assign(value as object, { path: '/b' }), TypeError);
+    assert.throws(() => Object.assign(value as object, { path: '/b' }), isTypeError);
     await watch.return();
   }
   assert.equal(map.get('week'), week());

@@ -40,7 +40,7 @@ const CUT = 'the end of the export is missing: the file is truncated, or the exp
 
 marks('accepts an export without its last line only with --partial', () => {
   for (const lines of [[FIRST], [FIRST, A, B], [FIRST, A, B, C, LAST, FIRST, A]]) {
-    assert.throws(() => notesOf(lines), `${CUT}; --partial imports what is there`);
+    assert.throws(() => notesOf(lines), new RegExp(`^${CUT}; --partial imports what is there`));
     assert.is(notesOf(lines, true)[0], CUT);
   }
 });

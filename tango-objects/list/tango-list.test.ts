@@ -101,7 +101,9 @@ lists('leaves a rejected change out of its transaction', async () => {
     assert.is(await codeOf(() => tango.transactSync(change)), 'ERR_INVALID_ARGUMENT');
     const tail = tango.log.tailSync();
     assert.is(
-      tango.transactSync(() => assert.throws(change)),
+      tango.transactSync(() =>
+        assert.throws(change, (error: { code?: string }) => error.code === 'ERR_INVALID_ARGUMENT'),
+      ),
       undefined,
     );
     assert.is(tango.log.tailSync(), tail, 'there was nothing to append');

@@ -198,11 +198,13 @@ locks('is acquired atomically with the other changes of a transaction', async ()
   assert.is(map.get('token'), 1);
   assert.ok(hold?.isHeld);
   await hold?.release();
-  assert.throws(() =>
-    tango.transactSync(() => {
-      lock.tryAcquireSync();
-      throw new Error('no');
-    }),
+  assert.throws(
+    () =>
+      tango.transactSync(() => {
+        lock.tryAcquireSync();
+        throw new Error('no');
+      }),
+    /^no$/,
   );
   assert.is(lock.holder, undefined);
   assert.is(await codeOf(() => tango.transact(() => void lock.acquire())), 'ERR_UNSUPPORTED');

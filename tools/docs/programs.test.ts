@@ -78,7 +78,7 @@ programs('are rejected if they name another machine', () => {
   assert.match(onThisMachine(etcd, 'http://127.0.0.1:9'), "['http://127.0.0.1:9', 'http://127.0");
   for (const program of others) {
     assert.not.ok(needsEtcd(program));
-    assert.throws(() => onThisMachine(program, ''), 'another machine');
+    assert.throws(() => onThisMachine(program, ''), /another machine/);
   }
 });
 

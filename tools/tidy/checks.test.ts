@@ -46,6 +46,25 @@ checks('finds long lines, markers, vague words and top-level await', () => {
   ]);
 });
 
+checks('finds assertions that accept any error', () => {
+  const weak = ['', ',', ", 'text'", ', `text`', ', TypeError', ', { code }', ", undefined, 'why'"];
+  const strict = [
+    ', /text/',
+    ', isCorrupt',
+    ', PATTERN',
+    ', (error) => error instanceof TypeError',
+  ];
+  const calls = [...weak, ...strict].map((rest) => `assert.throws(() => f([1, 2], '),')${rest});`);
+  const files = {
+    'a.test.ts': [...calls, "import * as assert from 'uvu/assert';"].join('\n'),
+    'b.test.ts': "import assert from 'node:assert';\nassert.throws(f, TypeError);",
+  };
+  assert.equal(
+    found(checkText, files),
+    weak.map((_, i) => `a.test.ts:${i + 1}`),
+  );
+});
+
 checks('finds ambient effects in the library, and exceptions for missing files', () => {
   const effects = `Date.now();\nnew Date();\nperformance.now();\nsetTimeout(f, 1);\nMath.random();
     import { open } from 'node:fs/promises';`;

@@ -48,6 +48,11 @@ const AMBIENT_EFFECTS: TextRule = {
   skipsComments: true,
 };
 
+/** Matches the start of a missing argument, a string, an object or a class. uvu checks none of these. */
+const ACCEPTS_ANY_ERROR = /^\s*(?:[)'"`{]|(?:undefined|(?:\w+\.)*[A-Z][a-z]\w*)\s*[,)])/;
+/** Matches a comment, a string, a bracket or a comma. */
+const TOKEN = /\/\/.*|(['"`])(?:\\.|(?!\1)[^\\])*\1|[()[\]{},]/g;
+
 const RULES_PAGE = 'docs/internals/protocol.md';
 const LINK = /\]\((?![a-z]+:)([^)#\s]*\.md|)(?:#([^)\s]+))?\)/g;
 const HEADING = /^#+ (.+)$/gm;
@@ -56,7 +61,7 @@ const ENTRY_POINT =
   /^examples\/|^tools\/build\/|(?:^index|\/tangolog|\/report\/page|\/run-tests|\.test|\.bench|-worker)\.ts$/;
 
 export function checkText(tree: SourceTree): string[] {
-  return TEXT_RULES.flatMap((rule) => applyRule(tree, rule));
+  return [...TEXT_RULES.flatMap((rule) => applyRule(tree, rule)), ...checkExpectedErrors(tree)];
 }
 
 /** Checks that library code has its effects injected, except in the `allowed` files, which must exist. */
@@ -66,6 +71,17 @@ export function checkAmbientEffects(tree: SourceTree, allowed: ReadonlySet<strin
     ...applyRule(new Map([...tree].filter(([path]) => !allowed.has(path))), AMBIENT_EFFECTS),
     ...missing.map((path) => `${path}:1: The file does not exist. Remove it from the exceptions.`),
   ];
+}
+
+/** Finds the calls of uvu's `assert.throws` that accept any error. */
+function* checkExpectedErrors(tree: SourceTree): Iterable<string> {
+  for (const [path, text] of tree) {
+    if (!/^import .* from 'uvu\/assert'/m.test(text) || path.startsWith('tools/tidy/')) continue;
+    for (const { 0: call, index } of text.matchAll(/\bassert\.throws\(/g)) {
+      if (ACCEPTS_ANY_ERROR.test(afterFirstArgument(text.slice(index + call.length))))
+        yield `${path}:${lineAt(text, index)}: Match the error with a regular expression or a predicate.`;
+    }
+  }
 }
 
 /** Checks that every link to a page, and every rule cited as in `protocol.md#token, #trim`, exists. */
@@ -112,6 +128,17 @@ function applyRule(tree: SourceTree, rule: TextRule): string[] {
     const matches = [...text.matchAll(rule.pattern)];
     return matches.map(({ index }) => `${path}:${lineAt(text, index)}: ${rule.problem}`);
   });
+}
+
+/** Returns what follows the first argument and its comma, given the text from the start of that argument. */
+function afterFirstArgument(text: string): string {
+  let depth = 0;
+  for (const { 0: token, index } of text.matchAll(TOKEN)) {
+    if (token === ',' && depth === 0) return text.slice(index + 1);
+    if ('([{'.includes(token)) depth++;
+    else if (')]}'.includes(token) && depth-- === 0) return text.slice(index);
+  }
+  return '';
 }
 
 function lineAt(text: string, index: number): number {

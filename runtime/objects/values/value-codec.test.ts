@@ -412,7 +412,10 @@ codec('any value round-trips, and its bytes do not depend on earlier calls', () 
       const back = decodeValue(bytes);
       expectSame(back, value);
       expectSame(copyOf(other), other);
-      assert.throws(() => encodeValue([other, value, () => {}], 'it'));
+      assert.throws(
+        () => encodeValue([other, value, () => {}], 'it'),
+        (error: { code?: string }) => error.code === 'ERR_INVALID_ARGUMENT',
+      );
       assert.equal(Uint8Array.from(encodeValue(value, 'it')), bytes);
       assert.equal(Uint8Array.from(encodeValue(back, 'it')), bytes);
     }),

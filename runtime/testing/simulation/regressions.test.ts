@@ -160,7 +160,7 @@ regressions('completing a value starts over when its head leaves the chain', () 
   };
   slots.tryWrite = stall;
   slots.tryWriteGranted = stall;
-  assert.throws(() => log.append(2, 'b'));
+  assert.throws(() => log.append(2, 'b'), /stalled/);
   const [atHead, atTail] = log.at(1);
   assert.match(atHead, /:b$/);
   assert.is(atTail, 'unwritten');
@@ -274,7 +274,7 @@ regressions('the tail does not decrease when only a removed head had the last en
   slots.tryWrite = slots.tryWriteGranted = (): never => {
     throw new Error('stalled');
   };
-  assert.throws(() => log.append(1, 'd'));
+  assert.throws(() => log.append(1, 'd'), /stalled/);
   assert.is(log.tail, 4);
   removeUnit(log, head);
   assert.is(log.tail, 4);

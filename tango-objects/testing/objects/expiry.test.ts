@@ -219,7 +219,7 @@ inEachMap(
     now += 100;
     tango.transactSync(() => {
       tango.transactSync(() => map.get(0), { readOnly: true });
-      assert.throws(() => map.updateSync(1, () => JSON.parse('')));
+      assert.throws(() => map.updateSync(1, () => JSON.parse('')), /JSON/);
     });
     assert.is(map.size, 0);
   },

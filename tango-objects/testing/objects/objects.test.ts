@@ -259,12 +259,14 @@ objects('a nested transaction is part of the outer transaction', async () => {
   const { tango, map, same } = await twoMaps();
   tango.transactSync(() => {
     map.setSync('outer', 1);
-    assert.throws(() =>
-      tango.transactSync(() => {
-        map.setSync('inner', 1);
-        assert.is(map.get('inner'), 1);
-        throw new Error('inner');
-      }),
+    assert.throws(
+      () =>
+        tango.transactSync(() => {
+          map.setSync('inner', 1);
+          assert.is(map.get('inner'), 1);
+          throw new Error('inner');
+        }),
+      /^inner$/,
     );
     assert.is(map.has('inner'), false, 'a call that threw has no effect');
     assert.is(map.get('outer'), 1);

@@ -284,7 +284,7 @@ bodies('a transaction throws as soon as its changes exceed the size limit', asyn
   assert.is(made, Math.floor(2 ** 24 / 100_030));
   // Rolled-back changes do not count towards the limit.
   tango.transactSync(() => {
-    for (let i = 0; i < 3; i++) assert.throws(() => tango.transactSync(tooMuch));
+    for (let i = 0; i < 3; i++) assert.throws(() => tango.transactSync(tooMuch), /16777216/);
     map.setSync(0, 'one');
   });
   assert.equal([[...map], tango.log.tailSync()], [[[0, 'one']], tail + 1]);

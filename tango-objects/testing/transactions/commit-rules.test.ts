@@ -324,10 +324,12 @@ rules(
     b.addSync(1);
     assert.equal(all(), [at + 2, none], 'even if it waits for nothing');
     writer.transactSync(() => b.value);
-    assert.throws(() =>
-      writer.transactSync(() => {
-        throw new Error('of the body');
-      }),
+    assert.throws(
+      () =>
+        writer.transactSync(() => {
+          throw new Error('of the body');
+        }),
+      /^of the body$/,
     );
     assert.equal(all(), [none], 'a transaction that changes nothing or throws');
   },
