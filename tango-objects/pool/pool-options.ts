@@ -92,7 +92,8 @@ export interface PoolCloseOptions {
    */
   readonly drain?: boolean | undefined;
   /**
-   * How long to wait before the remaining tasks are terminated, from 0 to 3,600,000 milliseconds.
+   * How long to wait before the remaining tasks are terminated, up to 3,600,000 milliseconds. A negative
+   * number counts as 0.
    * @default No limit.
    */
   readonly timeoutMs?: number | undefined;

@@ -4,7 +4,7 @@ import type { Piscina } from 'piscina';
 import { Conditions } from '../../actors/conditions.ts';
 import { commonJsEntry, requirePackage } from '../../actors/start-thread.ts';
 import { abortedError, invalid } from '../../common/arguments.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { stackOf, TangoError } from '../../common/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { inRootContext, queueMicrotask } from '../../shared-memory/real-time.ts';
@@ -84,10 +84,10 @@ export class PoolThreads {
       this.exits++;
       if (this.#hasOrphanedTasks) this.#lastError = error;
       else
-        process.emitWarning(
-          `a pool thread exited with an uncaught error: ${error}`,
-          'TangoPoolWarning',
-        );
+        process.emitWarning(`a pool thread exited with an uncaught error: ${error}`, {
+          type: 'TangoPoolWarning',
+          detail: stackOf(Object(error)),
+        });
     });
   }
 
