@@ -47,8 +47,8 @@ export interface IndexOptions {
 /** Options for the map methods that set a key. See docs/guides/expiry.md. */
 export interface ExpiryOptions {
   /**
-   * The entry's lifetime in milliseconds: a finite number, rounded up to a whole number. With 0 or less, the
-   * entry expires at once. Any other value fails with `ERR_INVALID_ARGUMENT`.
+   * The entry's lifetime in milliseconds: a finite number above 0, rounded up to a whole number. Any other
+   * value fails with `ERR_INVALID_ARGUMENT`.
    * @default The entry does not expire.
    */
   readonly ttlMs?: number | undefined;
@@ -161,8 +161,8 @@ export function ttlOf(what: string, options: ExpiryOptions): number | undefined 
   return ttlMs === undefined ? undefined : checkTtl(ttlMs);
 }
 
-/** Returns `ttlMs`, or 0 if it is negative. Throws ERR_INVALID_ARGUMENT if it is not a finite number. */
+/** Returns `ttlMs` if it is valid, and throws ERR_INVALID_ARGUMENT otherwise. */
 export function checkTtl(ttlMs: unknown): number {
-  if (typeof ttlMs === 'number' && Number.isFinite(ttlMs)) return Math.max(0, ttlMs);
-  throw invalid('ttlMs', ttlMs, 'a finite number');
+  if (typeof ttlMs === 'number' && ttlMs > 0 && Number.isFinite(ttlMs)) return ttlMs;
+  throw invalid('ttlMs', ttlMs, 'a finite number above 0');
 }

@@ -393,9 +393,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /**
    * Makes an entry expire `ttlMs` milliseconds from now, whether or not it had a deadline. Its value and
-   * version do not change. With 0 or less, it expires at once. Resolves to false if the key is absent.
+   * version do not change. Resolves to false if the key is absent.
    *
-   * @throws `ERR_INVALID_ARGUMENT` unless `ttlMs` is a finite number.
+   * @throws `ERR_INVALID_ARGUMENT` unless `ttlMs` is a finite number above 0.
    */
   touch(key: K, ttlMs: number): Promise<boolean> {
     const normalized = this.keyOf(key);

@@ -337,18 +337,9 @@ expiry(
   },
 );
 
-inEachMap('an entry with a TTL of 0 or less is due at once', async ({ map }) => {
-  for (const ttlMs of [0, -2.5, -1e300]) {
-    await Promise.all([map.set('a', 1), map.set('b', 1)]);
-    await map.set('a', 2, { ttlMs });
-    assert.is(await map.touch('b', ttlMs), true);
-    assert.equal([map.get('a'), map.get('b')], [undefined, undefined]);
-  }
-});
-
 inEachMap('rejects an invalid TTL before appending anything', async ({ tango, map }) => {
   const tail = tango.log.tailSync();
-  const times = [Number.NaN, Number.POSITIVE_INFINITY, '5', null, 5n];
+  const times = [0, -1, Number.NaN, Number.POSITIVE_INFINITY, '5', null, 5n];
   const calls: Promise<unknown>[] = [...times, undefined].map((ms) => map.touch('a', ms as never));
   for (const bad of [5, null, { ttl: 5 }, ...times.map((ttlMs) => ({ ttlMs }))] as never[]) {
     calls.push(
