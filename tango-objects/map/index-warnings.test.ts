@@ -64,6 +64,10 @@ for (const kind of MAP_KINDS) {
     const snapshot = await tango.at(await tango.sync());
     const old = await openMap(snapshot as never, kind, { indexes });
     checkWarnings(await warningsOf(CODE, () => checkQueries(old)));
+    await tango.forget(await tango.checkpoint());
+    const loaded = await openMap(await logs.attach(tango), kind, { indexes });
+    assert.is(Reflect.get(loaded, 'stored').rows !== undefined, kind !== 'log map', 'has a table');
+    checkWarnings(await warningsOf(CODE, () => checkQueries(loaded)));
   });
 }
 
