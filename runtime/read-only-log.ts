@@ -6,7 +6,6 @@ import type { ReportProgress } from '../common/text/progress.ts';
 import { assert } from '../shared-memory/assert.ts';
 import { ReadOnlyBackend } from './backends/memory-backend.ts';
 import { Snapshot } from './objects/history/history.ts';
-import { isTrimmedError } from './objects/records/entry-loader.ts';
 import { openWith } from './open.ts';
 import type { OpenFile } from './store/file-system.ts';
 import { ReadOnlyStore } from './store/read-only-store.ts';
@@ -25,8 +24,7 @@ export type UseStore<T> = (snapshot: Snapshot, tango: Tango, store: ReadOnlyStor
 
 /**
  * Calls `use` with a snapshot of the store's latest state. A closed store is read in place, and an open
- * store through a temporary copy. If a trimmed log has only entries from `log.append`, the snapshot is the
- * empty state at position 0.
+ * store through a temporary copy.
  *
  * Rejects with any error from `use`, with ERR_CORRUPT (naming the file and offset), with ERR_UNSUPPORTED,
  * with ERR_INVALID_ARGUMENT if there is no store, or like ReadOnlyStore.switchToCopy(). Rejects with
@@ -82,15 +80,7 @@ export function reportReads(report: ReportProgress | undefined): (bytes: number)
 
 async function readStore<T>(store: ReadOnlyStore, use: UseStore<T>): Promise<T> {
   await using tango = await openReadOnly(store);
-  const snapshot = await tango.at(tango.log.tailSync()).catch(async (error) => {
-    // If only `log.append` is used, no checkpoint covers a trimmed prefix. That prefix had no objects,
-    // because trimPrefix() rejects their entries.
-    if (!isTrimmedError(error)) throw error;
-    for await (const { position } of tango.log.entries()) {
-      if (!store.isApplicationEntry(position)) throw error;
-    }
-    return await tango.at(0);
-  });
+  const snapshot = await tango.at(tango.log.tailSync());
   assert(snapshot instanceof Snapshot, 'a log has snapshots');
   return await use(snapshot, tango, store);
 }

@@ -25,6 +25,7 @@ import { decidePosition, readComplete, readPosition, unwrittenError } from './lo
 import { trimBelow, trimEntry } from './log/requested-trim.ts';
 import { StreamReader } from './log/stream-reader.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';
+import { prepareTrim } from './objects/checkpoints/lost-changes.ts';
 import {
   applyProjectionChange,
   checkChange,
@@ -309,7 +310,8 @@ export class SharedLog {
    * Tango.forget} instead.
    *
    * @param position The end of the prefix, exclusive. It may be the tail.
-   * @throws `ERR_UNSUPPORTED` if the log is on disk or in etcd, and the prefix holds changes of objects.
+   * @throws `ERR_UNSUPPORTED` if the log is on disk or in etcd, and the prefix holds changes of objects or
+   *   ends within the newest checkpoint.
    * @throws `ERR_UNWRITTEN` if the position is beyond the tail.
    * @throws `ERR_INVALID_ARGUMENT` if the position is not an integer from 0 to 2^53 - 1.
    * @throws `ERR_TIMEOUT` or `ERR_ACTOR_EXITED` if a storage unit does not respond. The trim may be partly
@@ -519,7 +521,7 @@ export class SharedLog {
     this.#syncStore();
     const { client } = this.#link;
     if (position > client.tail()) throw unwrittenError(position);
-    return trimBelow(client, position);
+    return trimBelow(client, position, (isDamaged) => prepareTrim(client, position, isDamaged));
   }
 
   /** If several processes share the store, blocks until this process has their latest entries. */

@@ -24,7 +24,8 @@
  *      | the fields for reading the file (shared-file.ts)              |
  *  384 +---------------------------------------------------------------+
  *      | checkpoint position (64 bit): the tail when the latest        |
- *      |   checkpoint of the stream state was started                  |
+ *      |   checkpoint of the stream state was started ·                |
+ *      | directory start + 1 (64 bit), or 0 if there is no directory   |
  *  448 +---------------------------------------------------------------+
  *      | durable mark (64 bit): every position below it is on disk ·   |
  *      | grant limit (64 bit): no position at or above it is granted · |
@@ -73,6 +74,7 @@ export const WINDOW_MARK = 328 / LONG_BYTES;
 export const PAUSED_UNTIL = 336 / LONG_BYTES;
 export const SHARED_FILE_OFFSET = 344;
 export const CHECKPOINT_POSITION = 384 / LONG_BYTES;
+export const DIRECTORY_START = 392 / LONG_BYTES;
 export const DURABLE_MARK = 448 / LONG_BYTES;
 export const GRANT_LIMIT = 456 / LONG_BYTES;
 export const REJECT_REASON = 464 / WORD_BYTES;
@@ -88,6 +90,9 @@ export const STREAM_INDEX_OFFSET = 704;
 export const RECORD_STREAM = 0;
 export const RECORD_BUCKET = 1;
 export const RECORD_POSITIONS = 2;
+
+/** The stream in which objects are created. */
+export const DIRECTORY_STREAM = 2 ** 30;
 
 export const BACKPOINTERS_MIN = 4;
 export const BACKPOINTERS_MAX = 16;

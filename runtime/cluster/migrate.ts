@@ -22,6 +22,7 @@ import { closedError } from '../log/open-state.ts';
 import { countTrimmed, PositionReader } from '../log/position-reader.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
+import { recordLossInMemory } from '../objects/checkpoints/lost-changes.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import type { LogToCopy } from '../store/backup.ts';
 import { sharedDiskFile } from '../store/disk-folder.ts';
@@ -103,6 +104,7 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMo
   try {
     // Read the trim mark again: a trim may have started before the hold was visible.
     const first = sequencer.trimMark();
+    await log.run(recordLossInMemory(client));
     let next = first;
     /** Positions that were already trimmed when they were copied. */
     const trimmed: Position[] = [];

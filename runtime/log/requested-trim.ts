@@ -34,19 +34,26 @@ export function* trimEntry(client: LogAccess, position: Position): Procedure<voi
 /**
  * Trims the positions below `position`. On disk or in etcd, it throws ERR_UNSUPPORTED if any of them holds
  * changes of objects.
+ * @param prepare Runs after that check, and learns whether damaged entries have escaped it.
  */
-export function* trimBelow(client: LogAccess, position: Position): Procedure<void> {
+export function* trimBelow(
+  client: LogAccess,
+  position: Position,
+  prepare?: (isDamaged: boolean) => Procedure<void>,
+): Procedure<void> {
   const { sequencer, capabilities } = client.memory;
   if (!capabilities.outlivesProcess) return yield* trimPrefix(client, position);
   checkCanBecomeDurable(client);
   // For a log on disk, this also ensures that every position below the tail is decided.
   yield* untilDurable(client, client.tail());
+  let isDamaged = false;
   // Reject a prefix with changes of objects. Running threads have already applied those changes, but the
   // next process to open the log could not rebuild the objects.
   for (let at = sequencer.trimMark(); at < position; at++) {
-    rejectReadableObjectEntry(client, at);
+    if (!checkIfReadable(client, at)) isDamaged = true;
     if (at % POSITIONS_PER_SLICE === 0) yield* pause(0);
   }
+  if (prepare !== undefined && position > sequencer.trimMark()) yield* prepare(isDamaged);
   yield* trimPrefix(client, position);
   yield* untilTrimsDurable(client);
 }
@@ -58,12 +65,14 @@ function rejectObjectEntry(client: LogAccess, position: Position): void {
   throw new TangoError('ERR_UNSUPPORTED', text, { position });
 }
 
-/** Like rejectObjectEntry(), but ignores a damaged entry in the store's file: only a trim can remove it. */
-function rejectReadableObjectEntry(client: LogAccess, position: Position): void {
+/** Like rejectObjectEntry(), but returns false for a damaged entry in the file: only a trim can remove it. */
+function checkIfReadable(client: LogAccess, position: Position): boolean {
   try {
     rejectObjectEntry(client, position);
+    return true;
   } catch (error) {
     const isCorrupt = error instanceof TangoError && error.code === 'ERR_CORRUPT';
     if (!isCorrupt || !client.isEvicted(position)) throw error;
+    return false;
   }
 }

@@ -7,6 +7,7 @@ import type { Position } from '../log/log-entry.ts';
 import { countTrimmed } from '../log/position-reader.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
+import { recordLossInMemory } from '../objects/checkpoints/lost-changes.ts';
 import { ownershipOfCopy } from './file-ownership.ts';
 import type { Folder } from './file-system.ts';
 import { Mark, writeMark } from './header-marks.ts';
@@ -95,6 +96,7 @@ function* copy(
   try {
     // Read the trim mark again, because a trim may have begun before the hold was visible.
     const trimMark = sequencer.trimMark();
+    yield* recordLossInMemory(client);
     const trimmedBefore = yield* countTrimmed(client, trimMark, client.tail());
     // This tail defines the backup. Read it AFTER the count: trims are permanent, so a position that is
     // trimmed from now on, and before it is copied, makes the copy's count of trimmed positions differ.

@@ -19,8 +19,9 @@ export async function checkExistingStore(
   await withReadOnlyStore(
     directory,
     async (snapshot, tango) => {
-      // A log that was trimmed without a checkpoint cannot get objects.
-      if (snapshot.position < tango.log.tailSync()) throw foreignStoreError(directory);
+      // The workload trims only below a checkpoint of its objects.
+      const isTrimmed = snapshot.position > 0 && (await tango.log.read(0)).kind === 'trimmed';
+      if (isTrimmed && snapshot.named().length === 0) throw foreignStoreError(directory);
       const foreign = snapshot
         .named()
         .find((object) => !isLockTable(object) && !OBJECT_NAMES.test(object.name));

@@ -12,15 +12,18 @@
 
 import { TangoError } from '../../../common/tango-error.ts';
 import { checkStoredFields } from '../../../common/unknown-format.ts';
+import { DIRECTORY_STREAM } from '../../../shared-memory/sequencer-layout.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
 import { decodeFirst, decodeValue, encodeValue } from '../values/value-codec.ts';
 import type { CheckpointSummary } from './checkpoint-table.ts';
 
 /** The id of the directory object. Objects and checkpoints use the stream ids from this one up. */
-export const DIRECTORY_ID: ObjectId = 2 ** 30;
+export const DIRECTORY_ID: ObjectId = DIRECTORY_STREAM;
 /** The stream of the marks that start checkpoints, and of the records that complete them. */
 export const CHECKPOINTS_ID: ObjectId = DIRECTORY_ID + 1;
+/** The directory never creates this object. An entry in its stream shows that changes have been lost. */
+export const LOST_OBJECT_ID: ObjectId = DIRECTORY_ID + 15;
 export const FIRST_OBJECT_ID: ObjectId = DIRECTORY_ID + 16;
 
 /** Describes the state of one object in a checkpoint. */

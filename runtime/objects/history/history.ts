@@ -19,7 +19,7 @@ import { replacedBy } from '../checkpoints/replaced-range.ts';
 import { Directory, type DirectoryEntry, type NamedObject } from '../hosting/directory.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Playback } from '../playback/playback.ts';
-import { EntryLoader } from '../records/entry-loader.ts';
+import { EntryLoader, isTrimmedError } from '../records/entry-loader.ts';
 import {
   checkPosition,
   type LogClient,
@@ -85,7 +85,7 @@ export class Snapshot implements ObjectsAt {
     const { object, player } = detachedObject(Directory, DIRECTORY_ID, 'the directory');
     const snapshot = new Snapshot(context, position, object);
     try {
-      await snapshot.#play({ id: DIRECTORY_ID, since: 0 }, player);
+      await snapshot.#playDirectory(player);
       if (pinsClusterCopy(context.client))
         snapshot.#pin.advance(await context.run(lowestNeeded(context.client, position)));
     } catch (error) {
@@ -169,6 +169,23 @@ export class Snapshot implements ObjectsAt {
     } catch (error) {
       views.delete(opened);
       throw error;
+    }
+  }
+
+  async #playDirectory(player: Player): Promise<void> {
+    const { client, directory, playback, run, sync } = this.#context;
+    try {
+      await this.#play({ id: DIRECTORY_ID, since: 0 }, player);
+    } catch (error) {
+      if (!isTrimmedError(error) || this.position < client.memory.sequencer.trimMark()) throw error;
+      // Below the first checkpoint, start at the first creation if the log still has it. The directory does
+      // not record when a dropped object was created.
+      await sync();
+      const since = directory.list().at(0)?.since;
+      if (since === undefined || directory.drops > 0) throw error;
+      const creation = await run(playback.loader.load(since, new Set([DIRECTORY_ID])));
+      if (typeof creation === 'string') throw error;
+      await this.#play({ id: DIRECTORY_ID, since }, player);
     }
   }
 

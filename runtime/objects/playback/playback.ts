@@ -64,6 +64,7 @@ import { Judge } from './judge.ts';
 import { type Aborted, EMPTY_ENTRY, NONE_ABORTED, retainedBytes } from './recent-entries.ts';
 import { sharingOf } from './shared-indexes.ts';
 import { loadTable } from './table-loader.ts';
+import { precedesObjects } from './trimmed-prefix.ts';
 
 /** The polling interval while waiting for another pass to finish. */
 const PASS_POLL_MS = 0.05;
@@ -539,7 +540,9 @@ export class Playback {
     const trimmed = Math.min(end, this.#client.memory.sequencer.trimMark());
     if (trimmed <= this.position) return false;
     for (const stream of this.#streams.keys()) {
-      if (!(yield* isUnchanged(this.#client, stream, this.position, trimmed))) return false;
+      if (yield* isUnchanged(this.#client, stream, this.position, trimmed)) continue;
+      if (yield* precedesObjects(this.#client, this.loader, trimmed)) break;
+      return false;
     }
     this.position = trimmed;
     return true;

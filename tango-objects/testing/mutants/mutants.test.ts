@@ -7,6 +7,7 @@ import { MONITORING_MUTANTS } from './monitoring-mutants.ts';
 import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 import { REBASE_MUTANTS } from './rebase-mutants.ts';
+import { TRIM_MUTANTS } from './trim-mutants.ts';
 import { UPGRADE_MUTANTS } from './upgrade-mutants.ts';
 import { VERSION_MUTANTS } from './version-mutants.ts';
 
@@ -19,6 +20,7 @@ testMutants(mutants, [
   ...REBASE_MUTANTS,
   ...VERSION_MUTANTS,
   ...MONITORING_MUTANTS,
+  ...TRIM_MUTANTS,
   ...UPGRADE_MUTANTS,
 ]);
 mutants.run();
