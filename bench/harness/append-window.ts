@@ -1,11 +1,11 @@
 /** Appends entries with a fixed number in flight: each completed append starts the next one. */
 import { TangoError } from '../../common/tango-error.ts';
-import { trimPrefix } from '../../runtime/log/chain.ts';
 import type { Completion } from '../../runtime/log/deferred.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
 import type { MailboxLink } from '../../runtime/log/mailbox-link.ts';
 import { pause } from '../../runtime/log/procedure.ts';
 import { decidedRunEnd } from '../../runtime/log/read.ts';
+import { trimPrefix } from '../../runtime/log/trims.ts';
 
 /** How long to wait for the storage units to reclaim trimmed space when the log is full. */
 const FULL_PAUSE_MS = 0.1;

@@ -9,10 +9,10 @@
 import { LogMemory, nominalBytes } from '../../actors/log-memory.ts';
 import { Attachment } from '../../actors/registrar.ts';
 import { APPEND_SHARE } from '../../runtime/log/append-limit.ts';
-import { trimPrefix } from '../../runtime/log/chain.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
 import { MailboxLink } from '../../runtime/log/mailbox-link.ts';
+import { trimPrefix } from '../../runtime/log/trims.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { repair } from '../../runtime/recovery/repair.ts';
 import type { Tango } from '../../runtime/tango.ts';

@@ -1,7 +1,7 @@
 /** Applies the cluster's batches and trims to this process's copy of the log. */
 
 import { checkEntryKind } from '../../actors/known-entries.ts';
-import { trimPosition, trimPrefix } from '../log/chain.ts';
+import { trimPosition } from '../log/chain.ts';
 import { Deadline } from '../log/deadline.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { copyEntry, type Position } from '../log/log-entry.ts';
@@ -9,7 +9,7 @@ import { PositionReader } from '../log/position-reader.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { Queue } from '../log/queue.ts';
 import { TimeSlice } from '../log/time-slices.ts';
-import { PendingTrims } from '../recovery/pending-trims.ts';
+import { PendingTrims, trimMissingPrefix, trimPrefix } from '../log/trims.ts';
 import { buildSequencer } from '../recovery/sequencer-build.ts';
 import type { OwnBatch } from './cluster-log.ts';
 import { decodeEntries, trimmedBy } from './entry-batch.ts';
@@ -159,8 +159,7 @@ export class LogFollower {
   *#skipTo(position: Position): Procedure<void> {
     const { sequencer } = this.#client.memory;
     if (this.#client.tail() >= position) return;
-    // FIRST, so that a thread that sees the new tail also sees everything below it as trimmed.
-    sequencer.raiseTrimMark(position);
+    trimMissingPrefix(this.#client.memory, position);
     while (!sequencer.tryLock(this.#client.incarnation)) yield* pause(LOCK_RETRY_MS);
     sequencer.resetStreams(position);
     sequencer.setTail(position);

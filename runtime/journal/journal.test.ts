@@ -1,8 +1,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EventQueue } from '../../actors/event-queue.ts';
-import { trimPrefix } from '../log/chain.ts';
 import { Deferred } from '../log/deferred.ts';
+import { trimPrefix } from '../log/trims.ts';
 import { beginAppends } from '../store/begin-appends.ts';
 import { fillFrom } from '../store/disk-store.ts';
 import { SimulatedDisk } from '../store/testing/simulated-disk.ts';

@@ -14,7 +14,6 @@ import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { alignUp, WORD_BYTES } from '../../shared-memory/words.ts';
 import { Deadline, timeoutError, waitBeforeRetry } from './deadline.ts';
-import { untilDurable } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
 import { lostError, PositionReader } from './position-reader.ts';
@@ -325,36 +324,6 @@ function rebuildTargetsOf(map: ProjectionMap, chain: readonly UnitId[]): Set<Uni
     }
   }
   return copies;
-}
-
-/**
- * Trims the positions below `end` on every replica. `end` must not exceed the tail. Positions at or above
- * `lowestHold()` are retained. If other processes share the log, the client's Upstream performs the trim in
- * every process.
- * @param replacedBelow The entries that replace the trimmed ones lie below this position. On a full disk,
- *   later entries may become durable only through this trim.
- */
-export function* trimPrefix(
-  client: LogAccess,
-  end: Position,
-  lowestHold?: () => Position,
-  replacedBelow = client.tail(),
-): Procedure<void> {
-  const { sequencer } = client.memory;
-  if (client.upstream !== undefined) {
-    const limit = Math.min(end, lowestHold?.() ?? end);
-    if (limit > sequencer.trimMark()) yield* client.upstream.trim(limit, lowestHold);
-    return;
-  }
-  // The checkpoint that replaces the trimmed entries must be durable first (protocol.md#durable).
-  if (end > sequencer.trimMark()) yield* untilDurable(client, replacedBelow);
-  // Read the holds AFTER waiting for the disk, so that a hold taken during the wait is respected.
-  const position = Math.min(end, lowestHold?.() ?? end);
-  sequencer.raiseTrimMark(position);
-  // Wake the journal, which reclaims the trimmed part of the file.
-  if (sequencer.isDurable) client.memory.views.wakeWaiters();
-  yield* dropFromUnits(client, position);
-  client.counters.add(Counter.TRIMS);
 }
 
 /**

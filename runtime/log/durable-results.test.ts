@@ -4,11 +4,11 @@ import { MessageType } from '../../actors/message.ts';
 import { DISK_FULL } from '../../actors/sequencer.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
-import { trimPrefix } from './chain.ts';
 import { diskError } from './disk-error.ts';
 import { DurableResults } from './durable-results.ts';
 import type { LogClient } from './log-client.ts';
 import { AFTER_PAUSE } from './procedure.ts';
+import { trimPrefix } from './trims.ts';
 
 const test = suite('durable results');
 

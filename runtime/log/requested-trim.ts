@@ -5,7 +5,7 @@
 
 import { TangoError } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
-import { trimPosition, trimPrefix } from './chain.ts';
+import { trimPosition } from './chain.ts';
 import {
   checkCanBecomeDurable,
   persistTrim,
@@ -17,6 +17,7 @@ import type { Position } from './log-entry.ts';
 import { PositionReader } from './position-reader.ts';
 import { type Procedure, pause } from './procedure.ts';
 import { decidePosition } from './read.ts';
+import { trimPrefix } from './trims.ts';
 
 /** The number of positions to check before yielding to other work. */
 const POSITIONS_PER_SLICE = 4096;

@@ -20,8 +20,8 @@ import { Dormancy } from '../log/arrivals.ts';
 import { dropFromUnits } from '../log/chain.ts';
 import { type ActorThread, clientOn, type LogClient } from '../log/log-client.ts';
 import type { Procedure } from '../log/procedure.ts';
+import { PendingTrims } from '../log/trims.ts';
 import { OVERSHOOT } from '../objects/checkpoints/backpressure.ts';
-import { PendingTrims } from '../recovery/pending-trims.ts';
 import { repair } from '../recovery/repair.ts';
 import { checkpointStreams } from '../recovery/stream-checkpointer.ts';
 import { isFull } from '../store/file-system.ts';
@@ -244,14 +244,10 @@ export class FileMaintainer implements Actor {
 
   /** Applies the store's trims. Holds and pins of this process defer them, unless the log is too large. */
   #applyTrims(): void {
-    const { memory, space } = this.#client;
-    this.#trims.add(Math.min(memory.storeProgress?.trimMark() ?? 0, memory.sequencer.tail()));
+    const { space } = this.#client;
     // Ignore holds once the log is far above its size limit, or the file could grow without bound. A
     // transaction that loses its hold is retried.
-    const isStuck = space.used() > OVERSHOOT * space.limit;
-    const hold = isStuck ? Number.POSITIVE_INFINITY : this.#trims.lowestHold();
-    const end = Math.min(this.#trims.unpinnedEnd(), hold);
-    if (end > memory.sequencer.trimMark()) memory.sequencer.raiseTrimMark(end);
+    this.#trims.applyStored(space.used() > OVERSHOOT * space.limit);
   }
 
   /** Runs beside the rounds, because an append may have to wait for a frozen process. */

@@ -21,6 +21,7 @@ import { WAKE_ON_LOG, WAKE_STREAM_BITS } from '../../shared-memory/view-table.ts
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
+import { applyForcedTrim, noteStoredTrim, trimMissingPrefix } from '../log/trims.ts';
 import { DIRECTORY_ID } from '../objects/base/checkpoint-index.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -122,15 +123,11 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
 
   /** Applies the header fields of a batch. Several threads may do so for the same batch, in any order. */
   applyHeader(batch: FoundBatch, previous: FoundBatch): void {
-    const { sequencer, processes, views } = this.#client.memory;
+    const { memory } = this.#client;
     if (batch.threads !== previous.threads)
-      processes?.raiseNewest(batch.number, processOf(batch.threads));
-    if (batch.trimMark !== previous.trimMark) this.#progress.raiseTrimMark(batch.trimMark);
-    if (batch.isTrimForced !== true || batch.trimMark <= sequencer.trimMark()) return;
-    // A position that has been read as trimmed must not reappear after a power loss.
-    this.#syncFile();
-    sequencer.raiseTrimMark(batch.trimMark);
-    views.wakeWaiters();
+      memory.processes?.raiseNewest(batch.number, processOf(batch.threads));
+    if (batch.trimMark !== previous.trimMark) noteStoredTrim(memory, batch.trimMark);
+    if (batch.isTrimForced === true) applyForcedTrim(memory, batch.trimMark, this.#syncFile);
   }
 
   /** Makes threads read `position` as trimmed. `batch` records the trim. */
@@ -177,9 +174,7 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
     let isIntact = false;
     try {
       if (sequencer.tail() < trimMark) {
-        // FIRST, so that a thread that sees the new tail also sees everything below it as trimmed.
-        this.#progress.raiseTrimMark(trimMark);
-        sequencer.raiseTrimMark(trimMark);
+        trimMissingPrefix(this.#client.memory, trimMark);
         this.#evictBelow(trimMark);
         this.#mayHaveDropped(trimMark);
         sequencer.resetStreams(trimMark);
@@ -198,10 +193,7 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
    * reused only below the trim marks of all processes that are not frozen.
    */
   trimTo(trimMark: Position): void {
-    const { sequencer, views } = this.#client.memory;
-    this.#progress.raiseTrimMark(trimMark);
-    sequencer.raiseTrimMark(trimMark);
-    views.wakeWaiters();
+    trimMissingPrefix(this.#client.memory, trimMark);
   }
 
   // The methods of RecordVisitor.

@@ -5,8 +5,9 @@
 import { slowTailOf } from '../../actors/log-memory.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import { fillPosition, trimPrefix } from '../log/chain.ts';
+import { fillPosition } from '../log/chain.ts';
 import { type LogEntry, type Position, type StreamId, toPublicEntry } from '../log/log-entry.ts';
+import { trimPrefix } from '../log/trims.ts';
 import { applyProjectionChange } from '../recovery/projection-change.ts';
 import type { FinalState } from './log-checker.ts';
 import {

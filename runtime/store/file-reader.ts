@@ -18,6 +18,7 @@ import {
   SlotOutcome,
   UNIT_HEADER_BYTES,
 } from '../../shared-memory/slots-layout.ts';
+import { trimMissingPrefix } from '../log/trims.ts';
 import { countOf } from '../objects/values/count-of.ts';
 import { Absent, BatchReader, type RecordVisitor } from './batch.ts';
 import { sharedDiskFile } from './disk-folder.ts';
@@ -144,7 +145,7 @@ export class FileReader implements EntryFile {
   /** This process's lease has expired, so other processes have reused segments that it had retained. */
   #adoptTrimMark(): void {
     const { sequencer } = this.#memory;
-    sequencer.raiseTrimMark(Math.min(this.#recordedTrimMark, sequencer.tail()));
+    trimMissingPrefix(this.#memory, Math.min(this.#recordedTrimMark, sequencer.tail()));
   }
 
   /**

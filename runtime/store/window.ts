@@ -11,6 +11,7 @@ import { assert } from '../../shared-memory/assert.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { dropFromUnits } from '../log/chain.ts';
 import type { LogAccess } from '../log/log-access.ts';
+import { trimMissingPrefix } from '../log/trims.ts';
 import type { StoreFile } from './store-file.ts';
 import type { StoreContents } from './store-scanner.ts';
 
@@ -44,7 +45,7 @@ export function openWindow(
       assert(outcome === SlotOutcome.OK, 'the positions that a crash has lost fit the slots');
     }
   }
-  sequencer.raiseTrimMark(trimMark);
+  trimMissingPrefix(memory, trimMark);
   sequencer.raiseWindowMark(mark);
   sequencer.setTail(mark + junk);
   sequencer.raiseDecidedMark(mark + junk);

@@ -2,10 +2,10 @@
 
 import { MessageType } from '../../../actors/message.ts';
 import { SEQUENCER_BUSY } from '../../../actors/sequencer.ts';
-import { trimPrefix } from '../../../runtime/log/chain.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import { call, type Procedure, pause } from '../../../runtime/log/procedure.ts';
+import { trimPrefix } from '../../../runtime/log/trims.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import type { Client, ClientContext } from '../../define-workload.ts';
 import { decidedEnd } from '../../harness/append-window.ts';

@@ -65,7 +65,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a prefix is trimmed before its replacement is durable',
-    file: 'runtime/log/chain',
+    file: 'runtime/log/trims',
     edits: [['yield* untilDurable(client, replacedBelow);', ';']],
     seenBy: [SIMULATION, /the replacement of a trimmed prefix survives/],
   },

@@ -11,7 +11,7 @@ export {
 export { unlessAborted, yieldToEventLoop } from '../../log/abort.ts';
 export { EntryAppends } from '../../log/append-entry.ts';
 export { Dormancy } from '../../log/arrivals.ts';
-export { fillPosition, trimPrefix } from '../../log/chain.ts';
+export { fillPosition } from '../../log/chain.ts';
 export { type Completion, Deferred } from '../../log/deferred.ts';
 export { isDiskFullError } from '../../log/disk-error.ts';
 export { checkDurability, commitIn, type Durability, durabilityIn } from '../../log/durability.ts';
@@ -48,4 +48,5 @@ export { readPosition, unwrittenError } from '../../log/read.ts';
 export { StreamReader } from '../../log/stream-reader.ts';
 export { hasOwnSlice } from '../../log/tick-slices.ts';
 export { isSliceOver, runTimeSliced, TimeSlice, timeSliced } from '../../log/time-slices.ts';
+export { trimPrefix } from '../../log/trims.ts';
 export { WaitingCalls } from '../../log/waiting-calls.ts';

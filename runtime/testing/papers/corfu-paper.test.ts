@@ -24,11 +24,12 @@ import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { enterFlight, leaveFlight } from '../../../shared-memory/testing/flights.ts';
 import { allocateThreadTable, ThreadTable } from '../../../shared-memory/thread-table.ts';
 import { allocateUnit, UnitMemory } from '../../../shared-memory/unit-memory.ts';
-import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
+import { fillPosition, trimPosition } from '../../log/chain.ts';
 import { DEFAULT_TIMES } from '../../log/client-options.ts';
 import type { Position } from '../../log/log-entry.ts';
 import { type Answer, call, type Procedure } from '../../log/procedure.ts';
 import { readPosition } from '../../log/read.ts';
+import { trimPrefix } from '../../log/trims.ts';
 import { type Change, reconfigure } from '../../recovery/reconfigure.ts';
 import {
   type Operation,

@@ -10,11 +10,12 @@ import { joined, type Rebuild, rebuildOf, withoutUnits } from '../../../actors/n
 import { type Projection, ProjectionMap } from '../../../actors/projection.ts';
 import type { TangoErrorCode } from '../../../common/tango-error.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
-import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
+import { fillPosition, trimPosition } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { Position } from '../../log/log-entry.ts';
 import { call, type Procedure } from '../../log/procedure.ts';
 import { readComplete, readPosition } from '../../log/read.ts';
+import { trimPrefix } from '../../log/trims.ts';
 import { applyProjectionChange } from '../../recovery/projection-change.ts';
 import { rebuildOne } from '../../recovery/rebuild.ts';
 import { type Change, reconfigure } from '../../recovery/reconfigure.ts';

@@ -11,11 +11,12 @@ import { Random } from '../../../actors/simulation/random.ts';
 import { TOKEN_EPOCH_WORD } from '../../../shared-memory/entry-layout.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { WORD_BYTES } from '../../../shared-memory/words.ts';
-import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
+import { fillPosition, trimPosition } from '../../log/chain.ts';
 import type { Position } from '../../log/log-entry.ts';
 import { type Answer, call, type Procedure } from '../../log/procedure.ts';
 import { readComplete } from '../../log/read.ts';
 import { StreamReader } from '../../log/stream-reader.ts';
+import { trimPrefix } from '../../log/trims.ts';
 import { repair } from '../../recovery/repair.ts';
 import { checkpointStreams } from '../../recovery/stream-checkpointer.ts';
 import {

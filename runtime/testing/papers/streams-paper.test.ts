@@ -8,12 +8,13 @@ import { Simulation } from '../../../actors/simulation/simulation.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import { Backpointers } from '../../../shared-memory/stream-header.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { fillPosition, trimPosition, trimPrefix } from '../../log/chain.ts';
+import { fillPosition, trimPosition } from '../../log/chain.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { Position } from '../../log/log-entry.ts';
 import { type Answer, type Call, call, type Procedure } from '../../log/procedure.ts';
 import { readComplete } from '../../log/read.ts';
 import { StreamReader } from '../../log/stream-reader.ts';
+import { trimPrefix } from '../../log/trims.ts';
 import { EntryLoader } from '../../objects/records/entry-loader.ts';
 import { SimulatedLog, type SimulatedLogOptions } from '../../simulation/simulated-log.ts';
 

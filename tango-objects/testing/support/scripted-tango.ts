@@ -6,10 +6,10 @@
 
 import { crc32 } from 'node:zlib';
 import { appendSystemEntry } from '../../../runtime/log/append-entry.ts';
-import { trimPrefix } from '../../../runtime/log/chain.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import { type Completion, Deferred } from '../../../runtime/log/deferred.ts';
 import type { Position, StreamId } from '../../../runtime/log/log-entry.ts';
+import { trimPrefix } from '../../../runtime/log/trims.ts';
 import {
   CHECKPOINTS_ID,
   type CheckpointIndex,

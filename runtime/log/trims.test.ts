@@ -1,12 +1,12 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Flight } from '../../shared-memory/flight.ts';
-import { DEFAULT_TIMES } from '../log/client-options.ts';
-import { clientOn } from '../log/log-client.ts';
 import { smallLog } from '../simulation/small-log.ts';
-import { PendingTrims } from './pending-trims.ts';
+import { DEFAULT_TIMES } from './client-options.ts';
+import { clientOn } from './log-client.ts';
+import { applyForcedTrim, PendingTrims } from './trims.ts';
 
-const pendingTrims = suite('pending trims');
+const test = suite('trims');
 
 const LOG_BYTES = 8000;
 /** The indexes of the thread that applies the trims, and of two threads that hold and pin. */
@@ -20,17 +20,17 @@ function setUp() {
   const flight = new Flight(threads, OWN);
   const client = clientOn({ memory, flight, thread: OWN, times: DEFAULT_TIMES });
   const exit = (thread: number) => threads.markExited(thread, threads.incarnation(thread));
-  return { trims: new PendingTrims(client), views, space: client.space, exit };
+  return { trims: new PendingTrims(client), memory, views, space: client.space, exit };
 }
 
-pendingTrims('applies the highest trim if nothing is pinned', () => {
+test('applies the highest trim if nothing is pinned', () => {
   const { trims } = setUp();
   assert.is(trims.unpinnedEnd(), 0);
   for (const position of [10, 30, 20]) trims.add(position);
   assert.equal([trims.end, trims.unpinnedEnd(), trims.unpinnedEnd()], [30, 30, 30]);
 });
 
-pendingTrims('stops at the highest trim at or below the lowest pin, not at the pin', () => {
+test('stops at the highest trim at or below the lowest pin, not at the pin', () => {
   const { trims, views } = setUp();
   for (const position of [10, 20, 30]) trims.add(position);
   views.pin(B, 29);
@@ -41,7 +41,7 @@ pendingTrims('stops at the highest trim at or below the lowest pin, not at the p
   assert.equal(ends, [0, 10, 20, 20, 20]);
 });
 
-pendingTrims('ignores the pins and holds of a thread that has exited', () => {
+test('ignores the pins and holds of a thread that has exited', () => {
   const { trims, views, exit } = setUp();
   trims.add(10);
   views.pin(A, 5);
@@ -54,7 +54,7 @@ pendingTrims('ignores the pins and holds of a thread that has exited', () => {
   assert.is(trims.lowestHold(), Infinity);
 });
 
-pendingTrims('ignores pins once the log is more than seven eighths full', () => {
+test('ignores pins once the log is more than seven eighths full', () => {
   const { trims, views, space } = setUp();
   trims.add(10);
   views.pin(A, 5);
@@ -64,7 +64,7 @@ pendingTrims('ignores pins once the log is more than seven eighths full', () => 
   assert.is(trims.unpinnedEnd(), 10);
 });
 
-pendingTrims('applies the trims before ignorePins(), and still defers later trims', () => {
+test('applies the trims before ignorePins(), and still defers later trims', () => {
   const { trims, views } = setUp();
   views.pin(A, 15);
   for (const position of [10, 20]) trims.add(position);
@@ -73,4 +73,14 @@ pendingTrims('applies the trims before ignorePins(), and still defers later trim
   assert.is(trims.unpinnedEnd(), 20);
 });
 
-pendingTrims.run();
+test('a forced trim ignores holds and pins, and syncs once before it takes effect', () => {
+  const { memory, views } = setUp();
+  const marksAtSync: number[] = [];
+  views.pin(A, 5);
+  views.hold(B, 5);
+  for (const end of [10, 10])
+    applyForcedTrim(memory, end, () => marksAtSync.push(memory.sequencer.trimMark()));
+  assert.equal([marksAtSync, memory.sequencer.trimMark()], [[0], 10]);
+});
+
+test.run();
