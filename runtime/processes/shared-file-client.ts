@@ -26,7 +26,6 @@ import {
 } from '../../shared-memory/real-time.ts';
 import type { ViewTable } from '../../shared-memory/view-table.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
-import { dropFromUnits } from '../log/chain.ts';
 import { Deadline, RepairBackoff, timeoutError, tooManyStreamsError } from '../log/deadline.ts';
 import type { Completion } from '../log/deferred.ts';
 import { diskError } from '../log/disk-error.ts';
@@ -37,6 +36,7 @@ import type { Position } from '../log/log-entry.ts';
 import type { Procedure } from '../log/procedure.ts';
 import { Queue } from '../log/queue.ts';
 import { TimeSlice } from '../log/time-slices.ts';
+import { applyRequestedTrim, noteStoredTrim } from '../log/trims.ts';
 import { BATCH_HEADER_BYTES } from '../store/batch.ts';
 import { BatchCursor } from '../store/batch-cursor.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
@@ -179,7 +179,6 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
 
   *trim(position: Position, lowestHold?: () => Position): Procedure<void> {
     const client = this.#client;
-    const { sequencer } = client.memory;
     const isTrimForced = lowestHold === undefined;
     yield* this.#lock.withLock(() => {
       const { last } = this.cursor;
@@ -187,14 +186,10 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
       // position would remove pinned entries above the position.
       if (position < last.trimMark || (position === last.trimMark && !isTrimForced)) return;
       this.#write(() => this.writer.writeEmpty({ trimMark: position, isTrimForced }));
-      client.memory.storeProgress?.raiseTrimMark(position);
+      noteStoredTrim(client.memory, position);
     });
     if (isTrimForced) yield* untilTrimsDurable(client);
-    // Read the holds AFTER waiting for the lock, so that a hold taken during the wait is respected.
-    const end = Math.min(position, lowestHold?.() ?? position);
-    sequencer.raiseTrimMark(end);
-    yield* dropFromUnits(client, end);
-    client.counters.add(Counter.TRIMS);
+    yield* applyRequestedTrim(client, position, lowestHold);
   }
 
   *trimOne(position: Position): Procedure<void> {

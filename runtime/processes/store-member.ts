@@ -230,5 +230,4 @@ function isAfter(process: number, other: number): boolean {
 export function setProcessNumber(memory: LogMemory, process: number, batch: number): void {
   memory.processes?.raiseNewest(batch, processOf(memory.threads.lastIncarnation()));
   memory.threads.setLastIncarnation(firstIncarnation(process));
-  memory.storeProgress?.raiseTrimMark(memory.sequencer.trimMark());
 }

@@ -65,6 +65,12 @@ checks('finds assertions that accept any error', () => {
   );
 });
 
+checks('finds a trim mark that is raised outside trims.ts', () => {
+  const text = 'memory.storeProgress?.raiseTrimMark(1);';
+  const files = { 'runtime/log/trims.ts': text, 'runtime/a.ts': text, 'runtime/a.test.ts': text };
+  assert.equal(found(checkText, files), ['runtime/a.ts:1']);
+});
+
 checks('finds ambient effects in the library, and exceptions for missing files', () => {
   const effects = `Date.now();\nnew Date();\nperformance.now();\nsetTimeout(f, 1);\nMath.random();
     import { open } from 'node:fs/promises';`;

@@ -28,6 +28,12 @@ const TEXT_RULES: readonly TextRule[] = [
     problem: 'Name the thread, process or caller that is meant.',
   },
   {
+    paths: /^(?!runtime\/log\/trims\.ts$|.*\.test\.ts$).*\.ts$/,
+    pattern: /\.raiseTrimMark\(/g,
+    problem: 'Only runtime/log/trims.ts raises a trim mark. Call one of its functions.',
+    skipsComments: true,
+  },
+  {
     // Terminating a thread just as such a module starts crashes the process (V8 11.3 in Node 20: `Check
     // failed: (location_) != nullptr` in ExecuteAsyncModule). The test runner's workers are processes.
     paths: /^(?!tools\/test-runner\/).*-worker\.ts$/,
