@@ -12,6 +12,7 @@
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { Counter } from '../../actors/thread-counters.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import { FEED_WAIT_MS_MAX, PinKind } from '../../shared-memory/view-table.ts';
 import { dropFromUnits } from './chain.ts';
 import { untilDurable } from './durable-results.ts';
 import type { LogAccess } from './log-access.ts';
@@ -96,7 +97,7 @@ export class PendingTrims {
   end: Position = 0;
   readonly #client: LogAccess;
   /** The trims that a pin still prevents, in ascending order. */
-  readonly #pending = new Queue<Position>();
+  readonly #pending = new Queue<{ readonly position: Position; readonly feedsEndMs: number }>();
   #unpinnedEnd: Position = 0;
 
   constructor(client: LogAccess) {
@@ -106,7 +107,10 @@ export class PendingTrims {
   add(position: Position): void {
     if (position <= this.end) return;
     this.end = position;
-    this.#pending.add(position);
+    // The trim may belong to a vacuum, which waits for advancing feeds (protocol.md#vacuum).
+    const hasFeeds = this.#lowestFeed() < position;
+    const feedsEndMs = hasFeeds ? this.#client.context.now() + FEED_WAIT_MS_MAX : 0;
+    this.#pending.add({ position, feedsEndMs });
   }
 
   /**
@@ -119,8 +123,10 @@ export class PendingTrims {
     if (pending.first === undefined) return this.#unpinnedEnd;
     const isFull = space.used() > PINNED_SHARE_MAX * space.capacity();
     const pin = isFull ? Infinity : memory.views.lowestPin(memory.threads.count, this.#isAlive);
-    for (let next = pending.first; next !== undefined && next <= pin; next = pending.first) {
-      this.#unpinnedEnd = Math.max(this.#unpinnedEnd, next);
+    const feed = isFull ? Infinity : this.#lowestFeed();
+    for (let next = pending.first; next && next.position <= pin; next = pending.first) {
+      if (feed < next.position && this.#client.context.now() < next.feedsEndMs) break;
+      this.#unpinnedEnd = Math.max(this.#unpinnedEnd, next.position);
       pending.take();
     }
     return this.#unpinnedEnd;
@@ -144,6 +150,11 @@ export class PendingTrims {
     const { views, threads } = this.#client.memory;
     return views.lowestHold(threads.count, this.#isAlive);
   };
+
+  #lowestFeed(): Position {
+    const { views, threads } = this.#client.memory;
+    return views.lowestPin(threads.count, this.#isAlive, PinKind.FEED);
+  }
 
   readonly #isAlive = (thread: number): boolean =>
     this.#client.memory.threads.state(thread) === ThreadState.ALIVE;
