@@ -14,7 +14,7 @@ import type { Flight } from '../shared-memory/flight.ts';
 import { clearTimeout, inRootContext, setTimeout, unrefDelay } from '../shared-memory/real-time.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { ActorThreadControl, ActorThreadData, ActorThreadStats } from './actor-thread.ts';
-import { type Controlled, connectControl } from './control.ts';
+import { type Controlled, connectControl, loadComlink } from './control.ts';
 import { type LogBuffers, type LogMemory, retireChunksOf } from './log-memory.ts';
 import { journalThread } from './placement.ts';
 import { bundledError, isMissingModule, startThread } from './start-thread.ts';
@@ -25,6 +25,8 @@ const STOP_MS_MAX = 2000;
 /** The base delay for restarting a thread that died before it was ready. It doubles with each failure. */
 const RESPAWN_MS = 10;
 const RESPAWN_MS_MAX = 1000;
+/** The limit while threads start but cannot load their code, which is expensive and rarely temporary. */
+const RELOAD_MS_MAX = 60_000;
 
 interface ActorThread {
   readonly thread: ThreadIndex;
@@ -63,6 +65,8 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   readonly #firstStarts: Promise<void>[] = [];
   /** For each thread index, the number of consecutive starts that did not become ready. */
   readonly #failedStarts: number[] = [];
+  /** True from the time that a thread could not load its code until any thread becomes ready. */
+  #isCodeBroken = false;
   readonly #respawns = new Set<Promise<void>>();
   /** Aborted on close, which cancels the waits before restarts. Those waits do not keep the process alive. */
   readonly #closing = new AbortController();
@@ -206,6 +210,9 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
 
   #spawn(thread: ThreadIndex): ActorThread {
     const { memory, buffers, entry, extra, onSpawn, onMessage } = this.#options;
+    // A deploy may have deleted the package or its dependencies. Check that BEFORE starting a thread.
+    if (!existsSync(entry)) throw bundledError();
+    loadComlink();
     const { threads } = memory;
     const hasStandIn = threads.hasStandIn(thread);
     const incarnation = hasStandIn ? threads.issueIncarnation() : threads.incarnation(thread);
@@ -223,6 +230,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     let failure: unknown;
     worker.on('error', (error) => {
       failure = error;
+      if (isLoadError(error)) this.#isCodeBroken = true;
     });
     worker.on('message', (message) => onMessage?.(thread, message));
     const exited = new Promise<TangoError>((resolve) => {
@@ -257,7 +265,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   async #respawn(thread: ThreadIndex): Promise<void> {
     const { signal } = this.#closing;
     const failures = this.#failedStarts[thread] ?? 0;
-    if (failures > 0) await unrefDelay(pauseMsAfter(failures), signal);
+    if (failures > 0) await unrefDelay(this.#pauseMsAfter(failures), signal);
     if (!this.#isClosing) await this.#options.whenReplaceable?.(thread, signal);
     if (this.#isClosing) return;
     this.#options.memory.threads.release(thread);
@@ -289,9 +297,14 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     const failures = (this.#failedStarts[thread] ?? 0) + 1;
     this.#failedStarts[thread] = failures;
     this.#options.onFailedStart?.(cause);
-    void unrefDelay(pauseMsAfter(failures), this.#closing.signal).then(() => {
+    void unrefDelay(this.#pauseMsAfter(failures), this.#closing.signal).then(() => {
       if (!this.#isClosing) void this.#tryLaunch(thread);
     });
+  }
+
+  #pauseMsAfter(failures: number): number {
+    const msMax = this.#isCodeBroken ? RELOAD_MS_MAX : RESPAWN_MS_MAX;
+    return Math.min(RESPAWN_MS * 2 ** failures, msMax);
   }
 
   /** The other threads cannot take over without the monitor, so their starts fail together with its start. */
@@ -313,6 +326,7 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     return control.ready().then(
       () => {
         this.#failedStarts[thread] = 0;
+        this.#isCodeBroken = false;
       },
       () => {
         // Terminate a thread that runs but failed to become ready. Its exit is then handled as usual.
@@ -323,8 +337,11 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
   }
 }
 
-function pauseMsAfter(failures: number): number {
-  return Math.min(RESPAWN_MS * 2 ** failures, RESPAWN_MS_MAX);
+/** Returns true for the error of a thread whose code is missing, truncated or not permitted to be read. */
+function isLoadError(error: unknown): boolean {
+  const { name, code, path, cause } = Object(error) as NodeJS.ErrnoException;
+  const isUnreadable = code === 'EACCES' && /\.c?js$/.test(path ?? '');
+  return isMissingModule(cause ?? error) || name === 'SyntaxError' || isUnreadable;
 }
 
 function exitError(name: string, code: number, cause: unknown): TangoError {

@@ -21,7 +21,8 @@ export type Controlled<T> = {
     : never;
 };
 
-function loadComlink(): typeof import('comlink') {
+/** Throws ERR_UNSUPPORTED if the package is missing. */
+export function loadComlink(): typeof import('comlink') {
   return requirePackage('comlink') as typeof import('comlink');
 }
 
