@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   chownSync,
+  cpSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -84,6 +85,17 @@ cache('has its own file for other V8 flags', () => {
     new CachedScript(process.argv[1]).save(1);`;
   execFileSync(process.execPath, ['--no-opt', '--input-type=module', '-e', program, script]);
   assert.equal([caches().length, score()], [2, 2]);
+});
+
+cache('does not put its old folder into the stack traces of a script that was moved', () => {
+  writeFileSync(script, 'new Error().stack');
+  new CachedScript(script).save(1);
+  const other = temporaryDirectory();
+  cpSync(folder, other, { recursive: true });
+  const moved = join(other, 'script.js');
+  assert.match(new CachedScript(moved).script.runInThisContext(), moved);
+  new CachedScript(moved).save(1);
+  assert.is(new CachedScript(moved).score, 1);
 });
 
 cache('retains eight files', () => {

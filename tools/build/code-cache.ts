@@ -31,6 +31,11 @@ const V8_HEADER_BYTES = 16;
 /** Each combination of Node version and V8 flags has its own file. */
 const FILES_MAX = 8;
 const WRITABLE_BY_OTHERS = 0o022;
+/**
+ * Whether V8 takes the script's path for stack traces from the cache. Such a cache is valid only in the
+ * folder in which it was written.
+ */
+const RETAINS_PATH = Number.parseInt(process.versions.node, 10) < 22;
 
 /** The score of a cache that is never replaced. */
 export const COMPLETE = 0xffff_ffff;
@@ -47,7 +52,7 @@ export class CachedScript {
   /** Compiles the file, which must be ASCII, with its cache if that is usable. */
   constructor(filename: string) {
     const source = readFileSync(filename);
-    const name = cacheName();
+    const name = cacheName(filename);
     this.#path = join(dirname(filename), name);
     this.#sourceStats = statSync(filename);
     this.#seed = crc32(source, crc32(name));
@@ -110,10 +115,11 @@ export class CachedScript {
 }
 
 /** The name includes Node's version, because Node patches V8 without changing the version that V8 checks. */
-function cacheName(): string {
+function cacheName(filename: string): string {
   const header = new Script('').createCachedData().subarray(0, V8_HEADER_BYTES);
   const { version, platform, arch } = process;
-  return `${version}-${platform}-${arch}-${crc32(header).toString(16)}.cache`;
+  const variant = crc32(header, RETAINS_PATH ? crc32(filename) : 0);
+  return `${version}-${platform}-${arch}-${variant.toString(16)}.cache`;
 }
 
 function removeOldCaches(folder: string): void {
