@@ -1,6 +1,5 @@
 /** The code of a pool thread: it attaches to the log, loads the task module and runs tasks. */
 import { parentPort, threadId, workerData } from 'node:worker_threads';
-import { nearestWord, show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { attachAs } from '../../runtime/open.ts';
 import { joinPools, type PoolMembers } from '../../shared-memory/pool-members.ts';
@@ -9,6 +8,7 @@ import { stopThreads } from '../jobs/job-shutdown.ts';
 import { Tango } from '../tango.ts';
 import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 import { plainError, whyNotCloneable } from './task-error.ts';
+import { LoadedTasks } from './task-module.ts';
 
 /**
  * How long to retry attaching. A terminated thread counts toward `attachMax` until the owner notices its
@@ -53,8 +53,7 @@ class TaskTango extends Tango {
   }
 }
 
-type Exports = Readonly<Record<string, unknown>>;
-
+let tasks: LoadedTasks | undefined;
 let attached: Promise<Tango> | undefined;
 
 /** Attaches to the log once. If attaching fails, the next task tries again. */
@@ -66,16 +65,10 @@ function attach(): Promise<Tango> {
   return attached;
 }
 
-async function load(): Promise<Exports> {
-  try {
-    return (await import(module)) as Exports;
-  } catch (cause) {
-    const text = `the task module failed to load: module=${show(module)}`;
-    const { code } = cause as NodeJS.ErrnoException;
-    const advice =
-      code === 'ERR_UNKNOWN_FILE_EXTENSION' ? ' (pass the compiled JavaScript file)' : '';
-    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}${advice}: ${cause}`, { cause });
-  }
+/** Loads the task module once. If loading fails, the next task tries again. */
+async function load(): Promise<LoadedTasks> {
+  tasks ??= await LoadedTasks.load(module, import(module));
+  return tasks;
 }
 
 async function attachWithRetry(): Promise<Tango> {
@@ -89,18 +82,6 @@ async function attachWithRetry(): Promise<Tango> {
     }
     await new Promise((resolve) => setTimeout(resolve, ATTACH_PAUSE_MS));
   }
-}
-
-type Task = (tango: Tango, input: unknown) => unknown;
-
-function taskOf(exports: Exports, name: string): Task {
-  const found = Object.hasOwn(exports, name) ? exports[name] : undefined;
-  if (typeof found === 'function') return found as Task;
-  const known = Object.keys(exports).filter((key) => typeof exports[key] === 'function');
-  const nearest = nearestWord(name, known);
-  const hint = nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
-  const text = `task must be a function that the module exports (${known.join(', ')})`;
-  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: task=${show(name)}${hint}`);
 }
 
 /**
@@ -125,7 +106,7 @@ async function runAndSettle(tango: Tango, run: () => unknown): Promise<unknown> 
 export async function runTask({ task, input }: TaskCall): Promise<TaskOutcome> {
   let startMs = performance.now();
   try {
-    const run = taskOf(await load(), task);
+    const run = await (await load()).find(task);
     const tango = await attach();
     startMs = performance.now();
     const value = await runAndSettle(tango, () => run(tango, input));

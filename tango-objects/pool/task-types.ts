@@ -18,22 +18,20 @@ type Bivariant<Parameters extends unknown[]> = { call(...parameters: Parameters)
 export type TaskModule = Readonly<Record<string, Bivariant<[tango: Tango, input?: unknown]>>>;
 
 /** The names of the module's exports that are tasks. */
-export type TaskName<M> = { [K in keyof M]: M[K] extends Task ? K : never }[keyof M] & string;
+export type TaskName<M> = { [K in keyof M]: Awaited<M[K]> extends Task ? K : never }[keyof M] &
+  string;
 
 /** The arguments after the name of a task: its input, if it has one, and options. */
-export type TaskArguments<M, K extends keyof M, Options> = M[K] extends (
-  tango: never,
-  ...rest: infer Rest
-) => unknown
-  ? Rest extends readonly []
-    ? [input?: undefined, options?: Options]
-    : Rest extends readonly [infer Input]
-      ? [input: Input, options?: Options]
-      : Rest extends readonly [(infer Input)?]
-        ? [input?: Input, options?: Options]
-        : never
-  : never;
+export type TaskArguments<M, K extends keyof M, Options> =
+  Awaited<M[K]> extends (tango: never, ...rest: infer Rest) => unknown
+    ? Rest extends readonly []
+      ? [input?: undefined, options?: Options]
+      : Rest extends readonly [infer Input]
+        ? [input: Input, options?: Options]
+        : Rest extends readonly [(infer Input)?]
+          ? [input?: Input, options?: Options]
+          : never
+    : never;
 
-export type TaskResult<M, K extends keyof M> = M[K] extends (...args: never) => infer Result
-  ? Awaited<Result>
-  : never;
+export type TaskResult<M, K extends keyof M> =
+  Awaited<M[K]> extends (...args: never) => infer Result ? Awaited<Result> : never;
