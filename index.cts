@@ -1,6 +1,6 @@
 /**
  * The entry point for `require`, on Node 20.19 and later. It exports the same values and types as index.ts.
- * It uses Node's own `require` even inside Jest, whose `require` cannot load ES modules before Node 24.9.
+ * The build replaces its code (tools/build/join.ts).
  */
 import type * as esm from './index.ts' with { 'resolution-mode': 'import' };
 
@@ -51,9 +51,4 @@ export type TangoSortedMap<
   I extends string = string,
 > = esm.TangoSortedMap<K, V, I>;
 
-// Jest's Module class extends Node's and overrides createRequire, so Node's class is its prototype.
-const NodeModule = Object.getPrototypeOf(process.getBuiltinModule('node:module'));
-module.exports =
-  'createRequire' in NodeModule
-    ? NodeModule.createRequire(__filename)('./index.js')
-    : require('./index.js');
+module.exports = require('./index.js');

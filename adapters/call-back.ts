@@ -15,6 +15,15 @@ export function callBack<T>(callback: Callback<T> | undefined, work: () => T | P
   }
   outcome.then(
     (result) => callback?.(null, result),
-    (error: Error) => (callback ? callback(error) : process.emitWarning(error)),
+    (error: Error) => (callback ? callback(error) : warn(error)),
   );
+}
+
+function warn(error: Error): void {
+  try {
+    process.emitWarning(error);
+  } catch {
+    // Node does not accept an error that was created in a test runner's sandbox.
+    process.emitWarning(String(error));
+  }
 }

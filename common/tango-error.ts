@@ -1,4 +1,5 @@
 /** The error class of the public API, and helpers that preserve errors and their stacks across threads. */
+import { isError } from './sandbox.ts';
 
 const CODES = [
   'ERR_INVALID_ARGUMENT',
@@ -210,7 +211,7 @@ export class TangoError extends Error {
     }
     const clone = fromClone(value);
     if (clone !== undefined) return clone;
-    const text = value instanceof Error ? value.message : String(value);
+    const text = isError(value) ? value.message : String(value);
     return new TangoError('ERR_ACTOR_EXITED', text, { cause: value });
   }
 }
@@ -223,7 +224,7 @@ export function withCaller(
   error: unknown,
   entryPoint: (...args: never) => void = withCaller,
 ): unknown {
-  if (!(error instanceof Error)) return error;
+  if (!isError(error)) return error;
   const here: { stack?: unknown } = {};
   Error.captureStackTrace(here, entryPoint);
   const stack = stackOf(error) ?? String(error);
@@ -273,7 +274,7 @@ const STACK_HEADER = /^TangoError \[(ERR_\w+)\](?: (\S+))?:/;
 
 /** Restores a TangoError from its structured clone. Returns undefined for any other value. */
 function fromClone(value: unknown): TangoError | undefined {
-  if (!(value instanceof Error)) return undefined;
+  if (!isError(value)) return undefined;
   const stack = stackOf(value) ?? '';
   const [, code, known] = STACK_HEADER.exec(stack) ?? [];
   const { message, cause } = value;

@@ -11,6 +11,7 @@ import { performance as nodePerformance } from 'node:perf_hooks';
 import nodeTimers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
 import { LISTS_ACTIVE_RESOURCES, THREADS_SHARE_HRTIME } from '../common/other-runtimes.ts';
+import { mainGlobal } from '../common/sandbox.ts';
 
 /** Prefers the method of the prototype, because fakes replace it only on the instance. Bun has none there. */
 function realMethod<T extends object, Name extends keyof T>(object: T, name: Name): T[Name] {
@@ -22,7 +23,7 @@ export const performance = {
   eventLoopUtilization: nodePerformance.eventLoopUtilization,
 };
 
-const hrtime = process.hrtime.bigint;
+const hrtime = mainGlobal.process.hrtime.bigint;
 
 /**
  * Returns milliseconds on a clock that all threads share, except in Bun. The origin of performance.now() is
@@ -114,7 +115,15 @@ const timers = {
 
 export const { clearTimeout, clearTimeout: clearInterval } = timers;
 
-const rootContext = new AsyncResource('tangolog');
+/** Captures the current async context, so that a callback can run in it later. */
+export class SavedContext extends AsyncResource {
+  /** Reports that this resource keeps no thread alive. Jest would otherwise list it as an open handle. */
+  hasRef(): boolean {
+    return false;
+  }
+}
+
+const rootContext = new SavedContext('tangolog');
 
 /** Runs `begin` in this module's own async context. Use it to start work that outlives its caller. */
 export function inRootContext<T>(begin: () => T): T {

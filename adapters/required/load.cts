@@ -1,4 +1,7 @@
-/** Exports Node's own require, even under Jest, so that adapters see the classes that index.cts loaded. */
-const NodeModule = Object.getPrototypeOf(process.getBuiltinModule('node:module'));
+/**
+ * Loads an adapter by the path of its ES module. In a test runner's sandbox, whose require() may not support
+ * ES modules, it loads the CommonJS copy that tools/build/join.ts writes.
+ */
+const isSandbox = require('node:vm').runInThisContext('Object') !== Object;
 
-module.exports = 'createRequire' in NodeModule ? NodeModule.createRequire(__filename) : require;
+module.exports = (path: string): unknown => require(isSandbox ? path.replace(/js$/, 'cjs') : path);

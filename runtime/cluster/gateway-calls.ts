@@ -9,6 +9,7 @@ import { clientActor, type UnitId } from '../../actors/actor-ids.ts';
 import { EXTRA_WORDS_MAX, Message, MessageType, type RequestHead } from '../../actors/message.ts';
 import { gatewayThread } from '../../actors/placement.ts';
 import { Counter } from '../../actors/thread-counters.ts';
+import { isError } from '../../common/sandbox.ts';
 import { type PlainTangoError, TangoError } from '../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT } from '../../shared-memory/entry-layout.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../shared-memory/slots-layout.ts';
@@ -229,7 +230,7 @@ export function encodeError(error: unknown, extra: Int32Array): number {
   do {
     const truncate = (text: string): string =>
       text.length > length ? `${text.slice(0, length)}…` : text;
-    const causeError = cause instanceof Error ? (cause as Error & { code?: string }) : undefined;
+    const causeError = isError(cause) ? (cause as Error & { code?: string }) : undefined;
     const encoded = {
       code,
       message: truncate(message),

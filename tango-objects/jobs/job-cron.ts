@@ -6,6 +6,7 @@
 import type * as Croner from 'croner';
 import { requirePackage } from '../../actors/start-thread.ts';
 import { invalid } from '../../common/arguments.ts';
+import { mainGlobal } from '../../common/sandbox.ts';
 
 export const DEFAULT_TIME_ZONE = 'UTC';
 
@@ -148,7 +149,8 @@ function patternOf(expression: string): Pattern {
     return {
       matchesEveryHour: new CronPattern(expression.trim(), undefined, options).hour.every(Boolean),
       next: (time, offset) =>
-        (cron.nextRun(new Date(time + offset))?.getTime() ?? Number.POSITIVE_INFINITY) - offset,
+        (cron.nextRun(new mainGlobal.Date(time + offset))?.getTime() ?? Number.POSITIVE_INFINITY) -
+        offset,
     };
   });
 }

@@ -4,6 +4,7 @@ import type { Piscina } from 'piscina';
 import { Conditions } from '../../actors/conditions.ts';
 import { commonJsEntry, requirePackage } from '../../actors/start-thread.ts';
 import { abortedError, invalid } from '../../common/arguments.ts';
+import { isError } from '../../common/sandbox.ts';
 import { stackOf, TangoError } from '../../common/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
@@ -141,7 +142,7 @@ export class PoolThreads {
     this.exits++;
     const text = `the thread exited in the middle of a task: task=${call.task}`;
     // Node forwards the properties of an uncaught error, but not its class.
-    const isTangoError = cause instanceof Error && cause.name === 'TangoError';
+    const isTangoError = isError(cause) && cause.name === 'TangoError';
     const details = { cause: isTangoError ? TangoError.from(cause) : cause };
     return new TangoError('ERR_ACTOR_EXITED', `${text}: ${cause}`, details);
   }
@@ -171,6 +172,8 @@ export class PoolThreads {
       }
       await this.#piscina.destroy();
     } while (this.#pendingExits.size > 0 || this.#piscina.threads.length > 0);
+    // piscina never destroys its async resource, which Jest would report as an open handle.
+    this.#piscina.emitDestroy();
   }
 
   /** Handles a LoadedMessage. Ignores any other message, which a task may have posted. */
@@ -245,7 +248,7 @@ export function closedError(): TangoError {
  * Whether piscina rejected because `signal` was aborted, and not because of an earlier failure in the thread.
  */
 function isCausedByAbort(error: unknown, signal: AbortSignal): boolean {
-  return signal.aborted && error instanceof Error && error.cause === signal.reason;
+  return signal.aborted && isError(error) && error.cause === signal.reason;
 }
 
 const TRANSFER_ERRORS: ReadonlySet<unknown> = new Set([

@@ -10,9 +10,9 @@
 import './report-page.ts';
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
-import { type BuildOptions, build, type Plugin } from 'esbuild';
+import { type BuildOptions, build, type Plugin, transform } from 'esbuild';
 
 const LOG_WORKER = 'runtime/log-worker.js';
 const POOL_WORKER = 'tango-objects/pool/pool-worker.js';
@@ -27,6 +27,9 @@ const LAZY_BUILTIN = /^node:(?:crypto|http|http2|net|querystring|tls)$/;
 /** Matches import() of one of the library's modules, except in a doc comment. */
 const OWN_IMPORT = /\bimport\((?<!^ *\*.*)(['"]\.[^'"]+\.js['"])\)/gm;
 const ON_DEMAND = JSON.stringify(resolve('dist/tools/build/on-demand.js'));
+/** The globals that the library takes from Node even in a sandbox, because jsdom removes or replaces them. */
+const NODE_GLOBALS = `AbortController, AbortSignal, ArrayBuffer, DOMException, structuredClone,
+  TextDecoder, TextEncoder, Uint8Array, URL, URLSearchParams`;
 const TRAINING_MS_MAX = 60_000;
 
 const COMMON = {
@@ -60,6 +63,8 @@ exports.runTask = worker.runTask;
 write(LOG_WORKER, `import '../${joined}/${LOG_WORKER}';\n`);
 write(POOL_WORKER, `export * from '../../${joined}/${POOL_WORKER}';\n`);
 write('index.js', mainModule(exportsOf(readFileSync('dist/index.js', 'utf8'))));
+write('index.cjs', commonJsModule());
+await writeCommonJsAdapters();
 // Released scripts run the program under this path.
 write(
   'bench/tangolog.js',
@@ -83,8 +88,11 @@ function buildLibrary() {
     export { default as poolWorker } from './${POOL_WORKER}';
     export { setTimeout } from './shared-memory/real-time.js';
     export { imported } from ${ON_DEMAND};`;
-  const head = `(this === globalThis ? {} : exports).evaluate = (function (require, filename) {
+  // `node -e` and the REPL have a global `exports`, which belongs to the application.
+  const head = `(typeof exports === "object" && exports !== globalThis.exports ? exports : {})
+.evaluate = (function (require, filename, globals) {
 "use strict";
+const { ${NODE_GLOBALS} } = globals;
 const module = {}, moduleUrl = require("node:url").pathToFileURL(filename).href;`;
   return build({
     ...COMMON,
@@ -204,6 +212,29 @@ function load(path) {
   }
 }
 `;
+}
+
+/** Returns the text of index.cjs. The require() of a test runner's sandbox may not support ES modules. */
+function commonJsModule(): string {
+  return `const isSandbox = require('node:vm').runInThisContext('Object') !== Object;
+
+module.exports = isSandbox ? load('./${joined}/bundle/load.js') : require('./index.js');
+
+function load(path) {
+  return { ...require('node:module').createRequire(__filename)(path).bundle.index };
+}
+`;
+}
+
+/** Writes a CommonJS copy of each module of the adapters, for adapters/required/load.cts. */
+async function writeCommonJsAdapters(): Promise<void> {
+  const define = { 'import.meta.url': '__filename' };
+  for (const name of readdirSync('dist/adapters').filter((one) => /^[\w-]+\.js$/.test(one))) {
+    const source = readFileSync(`dist/adapters/${name}`, 'utf8');
+    const text = source.replace(/(?<= from ['"]\.[^'"]+)\.js/g, '.cjs');
+    const { code } = await transform(text, { format: 'cjs', banner: '"use strict";', define });
+    write(`adapters/${basename(name, '.js')}.cjs`, code);
+  }
 }
 
 /** A failure is only reported, because the package must also build on a system that cannot open a store. */

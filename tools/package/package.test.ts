@@ -3,27 +3,18 @@
  * against. The tests work offline.
  */
 import { execFile } from 'node:child_process';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { builtinModules, createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join, posix } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun, onlyIf, someOf } from '../../shared-memory/testing/amounts.ts';
-import { findRoot, importsOf } from '../tidy/source-tree.ts';
+import { importsOf } from '../tidy/source-tree.ts';
+import { installPacked } from './install-packed.ts';
 import { PROGRAMS } from './programs.ts';
 
-const root = findRoot(dirname(fileURLToPath(import.meta.url)));
 const require = createRequire(import.meta.url);
 const {
   dependencies,
@@ -52,40 +43,10 @@ function run(file: string, args: readonly string[], cwd = project): Promise<stri
   );
 }
 
-/**
- * Lists the files that npm would pack. It packs a copy without scripts, because npm 10 always runs
- * `prepare`, which deletes the folder that the tests run from.
- */
-async function packedFiles(): Promise<string[]> {
-  const copy = mkdtempSync(join(tmpdir(), 'tangolog-packed-'));
-  try {
-    const { scripts: _scripts, ...about } = require('tangolog/package.json');
-    for (const path of about.files.filter((one: string) => !one.startsWith('!'))) {
-      // Skip dist/tools, where other tests write concurrently.
-      const filter = (one: string): boolean => one !== join(root, 'dist', 'tools');
-      cpSync(join(root, path), join(copy, path), { recursive: true, filter });
-    }
-    writeFileSync(join(copy, 'package.json'), JSON.stringify(about));
-    const output = await run('npm', ['pack', '--dry-run', '--json'], copy);
-    const [{ files: listed }] = Object.values(JSON.parse(output)) as [
-      { files: { path: string }[] },
-    ];
-    return listed.map(({ path }) => path);
-  } finally {
-    rmSync(copy, { recursive: true, force: true });
-  }
-}
-
 packed.before(async () => {
-  files = await packedFiles();
   project = mkdtempSync(join(tmpdir(), 'tangolog-package-'));
   installed = join(project, 'node_modules', 'tangolog');
-  for (const path of files) cpSync(join(root, path), join(installed, path));
-  for (const name of [...Object.keys(dependencies), '@types']) {
-    symlinkSync(join(root, 'node_modules', name), join(project, 'node_modules', name), 'junction');
-  }
-  mkdirSync(join(project, 'src'));
-  writeFileSync(join(project, 'package.json'), '{ "name": "user", "version": "1.0.0" }');
+  files = await installPacked(project, ['@types']);
   for (const [path, text] of Object.entries(PROGRAMS)) writeFileSync(join(project, path), text);
 });
 

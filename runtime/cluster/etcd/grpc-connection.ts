@@ -8,6 +8,7 @@
  */
 import * as http2 from 'node:http2';
 import querystring from 'node:querystring';
+import { isError } from '../../../common/sandbox.ts';
 import { clearTimeout, monotonicMs, setTimeout } from '../../../shared-memory/real-time.ts';
 import { EtcdFailure, Status } from './etcd-failure.ts';
 import type { Endpoint } from './etcd-options.ts';
@@ -242,7 +243,7 @@ function isCertificateRejected(error: unknown): boolean {
 }
 
 function textOf(what: string, cause: unknown): string {
-  if (!(cause instanceof Error)) return what;
+  if (!isError(cause)) return what;
   // For an OpenSSL error, `reason` is the message without the source location.
   const { reason = cause.message } = cause as { reason?: string };
   return `${what}: ${reason}`;

@@ -10,7 +10,7 @@
  * (playback/holds.ts) on its snapshot for exactly as long as it is pending.
  */
 
-import { AsyncResource } from 'node:async_hooks';
+import { SavedContext } from '../../../shared-memory/real-time.ts';
 import type { Holds } from '../playback/holds.ts';
 import { type Completion, Deferred, type DurableResults, type Position } from '../records/log.ts';
 import { type Commit, recordBytes } from '../records/record.ts';
@@ -113,7 +113,7 @@ export function callOf<T>(
 /** Makes the transaction function run in the current async context, whichever call runs it later. */
 export function saveAsyncContext<T>(call: TransactionCall<T>): void {
   const { body } = call;
-  const scope = new AsyncResource('TangoTransaction');
+  const scope = new SavedContext('TangoTransaction');
   call.body = () => scope.runInAsyncScope(body);
 }
 

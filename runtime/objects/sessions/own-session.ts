@@ -13,9 +13,9 @@
  * held nothing, for example if the thread was only waiting for a lock.
  */
 
-import { AsyncResource } from 'node:async_hooks';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ProcessTable } from '../../../shared-memory/process-table.ts';
+import { SavedContext } from '../../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import type { ViewTable } from '../../../shared-memory/view-table.ts';
 import { publish, whenReported } from '../records/log.ts';
@@ -208,7 +208,7 @@ export class SessionHold {
   #isReleased = false;
   #controller: AbortController | undefined;
   /** The async context that first accessed `signal`. Abort listeners run in this context. */
-  #context: AsyncResource | undefined;
+  #context: SavedContext | undefined;
 
   constructor(own: OwnSession, session: SessionId, isGone: () => boolean) {
     this.#own = own;
@@ -229,7 +229,7 @@ export class SessionHold {
   get signal(): AbortSignal {
     const hadSignal = this.#controller !== undefined;
     this.#controller ??= new AbortController();
-    this.#context ??= new AsyncResource('LockHold.signal');
+    this.#context ??= new SavedContext('LockHold.signal');
     // Check on every access, because no timer runs during a long computation.
     if (!this.#isReleased && !this.isLive) this.lost();
     else if (!this.#isReleased && !hadSignal) this.#own.signalled.add(this);

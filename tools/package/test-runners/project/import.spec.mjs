@@ -1,0 +1,3 @@
+import scenarios from './scenarios.cjs';
+
+scenarios(import.meta.jest, (name) => import(name));
