@@ -101,10 +101,12 @@ test_with_wine() (
     run_tests --deadline-s 600 --cpu-s 300 --filter systems/wine
 )
 
-# The packed package, also in the oldest version of Bun that is supported.
+# The packed package, also in Jest, Vitest and the oldest version of Bun that is supported.
 test_package() {
   quietly npm install --prefix /tmp/bun bun@1.5.0 &&
-    TANGOLOG_BUN=/tmp/bun/node_modules/.bin/bun run_tests dist/tools/package/{bun,package}.test.js
+    quietly npm ci --prefix tools/package/test-runners &&
+    RUNNERS=1 TANGOLOG_BUN=/tmp/bun/node_modules/.bin/bun \
+      run_tests --deadline-s 300 --cpu-s 300 dist/tools/package/{bun,package,test-runners}.test.js
 }
 
 # The scripts of the moving guides, against the real stores. Nothing is measured here, and SQLite compiles
