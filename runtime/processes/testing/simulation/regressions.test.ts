@@ -162,12 +162,10 @@ regressions('a frozen process does not read an entry whose trim it can no longer
 });
 
 /** Trims the whole store, and writes batches without positions until the current segment has been reused. */
-function trimAndReuseSegment(active: SimulatedProcess): number {
+function trimAndReuseSegment(active: SimulatedProcess, isTrimForced = false): number {
   const { file } = active.threads[1];
   const { cursor, writer } = file;
-  assert.ok(
-    file.tryWithLock(() => writer.writeEmpty({ trimMark: cursor.mark, isTrimForced: true })),
-  );
+  assert.ok(file.tryWithLock(() => writer.writeEmpty({ trimMark: cursor.mark, isTrimForced })));
   const { mark, segmentIndex } = cursor;
   active.memory.sequencer.raiseTrimMark(mark);
   active.watch();
@@ -191,8 +189,10 @@ regressions('a frozen process applies a forced trim whose batch was overwritten'
   reader.file.trySync();
   frozen.isFrozen = true;
   setup.machine.leases.passTime();
+  trimAndReuseSegment(active, true);
   trimAndReuseSegment(active);
   assert.ok(reader.file.trySync());
+  assert.is(frozen.memory.sequencer.trimMark(), position + 1);
   assert.is(contentAt(reader.client, position)[0], TRIMMED);
 });
 
