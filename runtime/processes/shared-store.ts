@@ -14,6 +14,7 @@ import { closeSync, fstatSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { abortedError } from '../../common/arguments.ts';
+import { mainGlobal } from '../../common/sandbox.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { monotonicMs, performance, setTimeout } from '../../shared-memory/real-time.ts';
@@ -272,7 +273,7 @@ export class SharedStore {
         directoryId,
         file: identity,
         process,
-        openedAt: Date.now(),
+        openedAt: mainGlobal.Date.now(),
         page: this.#page?.name,
         pageBuffer: this.#page?.buffer,
       };

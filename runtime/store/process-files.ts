@@ -21,6 +21,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { mainGlobal } from '../../common/sandbox.ts';
 import type { LivenessReport } from '../../shared-memory/process-table.ts';
 import { monotonicMs } from '../../shared-memory/real-time.ts';
 import { AttributeRoster } from './attribute-roster.ts';
@@ -106,7 +107,7 @@ export interface LivenessSources extends Clocks {
   openFile(process: number): Pick<ProcessFile, 'read' | 'isDisplaced' | 'close'> | undefined;
 }
 
-export const SYSTEM_CLOCKS: Clocks = { monotonicMs, wallMs: () => Date.now() };
+export const SYSTEM_CLOCKS: Clocks = { monotonicMs, wallMs: () => mainGlobal.Date.now() };
 
 export function livenessSourcesOf(store: Store, roster: ProcessRoster): LivenessSources {
   return { ...SYSTEM_CLOCKS, roster, openFile: (process) => ProcessFile.open(store, process) };
@@ -248,13 +249,13 @@ export function pidsOf(records: readonly ProcessRecord[]): number[] {
 }
 
 function unknownRecord(process: number): ProcessRecord {
-  const times = { openedAt: 0, writtenAt: Date.now(), heartbeatMs: 0, leaseMs: 0 };
+  const times = { openedAt: 0, writtenAt: SYSTEM_CLOCKS.wallMs(), heartbeatMs: 0, leaseMs: 0 };
   return { process, pid: UNKNOWN_PID, ...times, trimMark: 0, blocksWriters: false };
 }
 
 /** Returns true if the process has missed its heartbeats. It uses the wall clock, so it is only a hint. */
 export function isFrozen({ writtenAt }: ProcessRecord): boolean {
-  return Date.now() - writtenAt > FROZEN_MS;
+  return SYSTEM_CLOCKS.wallMs() - writtenAt > FROZEN_MS;
 }
 
 export function statsOf(record: ProcessRecord): ProcessStats {

@@ -1,5 +1,6 @@
 /** Converts what a job has thrown to the text that is stored, and reads that text. */
-import { inspect, types } from 'node:util';
+import { inspect } from 'node:util';
+import { isError } from '../../common/sandbox.ts';
 import type { JobEntry } from './job-entry.ts';
 
 /** Limits in characters: for one error without its causes, and for the whole text (docs/reference/api.md). */
@@ -156,11 +157,6 @@ function describeValue(value: unknown): string {
 
 function describeField(field: unknown): string {
   return typeof field === 'string' ? field : inspect(field, INSPECT_OPTIONS);
-}
-
-/** Also recognizes errors from another realm. */
-function isError(value: unknown): value is Error {
-  return value instanceof Error || types.isNativeError(value);
 }
 
 function fieldOf(value: unknown, name: string): unknown {
