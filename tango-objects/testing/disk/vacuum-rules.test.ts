@@ -159,6 +159,12 @@ test('waits for a feed of another thread', async () => {
   await checkSlowFeed(tango, await logs.attachThread(tango));
 });
 
+test('waits for a feed of another process', async () => {
+  const options = { directory: logs.directory, processes: true };
+  const tango = await logs.openWithThreads(options);
+  await checkSlowFeed(tango, await logs.addPeer(Peer.inProcess()).open(options));
+});
+
 test('stops waiting for a feed whose consumer has stalled', async () => {
   const tango = await logs.open();
   const map = await tango.map('map');

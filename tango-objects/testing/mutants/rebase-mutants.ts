@@ -84,6 +84,12 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
     seenBy: ['tango-objects/testing/disk/vacuum-rules', 'feed of another thread'],
   },
   {
+    what: 'a vacuum does not wait for the feeds of another process',
+    file: 'runtime/log/trims',
+    edits: [['feed < next.position', 'false']],
+    seenBy: ['tango-objects/testing/disk/vacuum-rules', 'feed of another process'],
+  },
+  {
     what: 'a value gets a shape whose property names are in another order',
     file: 'tango-objects/tables/table-writer',
     edits: [['hasPrefix(bytes, start, prefixOf(names))', 'true']],
