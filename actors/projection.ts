@@ -112,6 +112,19 @@ export function rowsOf({ from, to, extents }: Range, extent: number): number {
     : rowsBefore(to - from, extent, extents.length);
 }
 
+/** Returns the position after the highest one written in a range, or 0 if none is written. */
+export function writtenEndOf(range: Range, writtenLimitOf: (unit: UnitId) => number): number {
+  const { from, extents } = range;
+  let end = 0;
+  for (const [i, { chain, start }] of extents.entries()) {
+    for (const unit of chain) {
+      const rows = Math.min(writtenLimitOf(unit) - start, rowsOf(range, i));
+      if (rows > 0) end = Math.max(end, from + (rows - 1) * extents.length + i + 1);
+    }
+  }
+  return end;
+}
+
 /** Returns how many of a range's first `positions` positions belong to the extent with index `extent`. */
 export function rowsBefore(positions: number, extent: number, extents: number): number {
   return Math.max(0, Math.ceil((positions - extent) / extents));
@@ -162,20 +175,11 @@ export class ProjectionMap {
   }
 
   /**
-   * Computes the slow tail (protocol.md#tail). `writtenLimitOf` returns 1 + a unit's highest written
-   * address.
+   * Returns the position after the highest one written in the active range, or the start of that range.
+   * `writtenLimitOf` returns 1 + a unit's highest written address.
    */
   tailFrom(writtenLimitOf: (unit: UnitId) => number): number {
-    const { from, extents } = this.active;
-    const n = extents.length;
-    let tail = from;
-    extents.forEach((extent, i) => {
-      for (const unit of extent.chain) {
-        const rows = writtenLimitOf(unit) - extent.start;
-        if (rows > 0) tail = Math.max(tail, from + (rows - 1) * n + i + 1);
-      }
-    });
-    return tail;
+    return Math.max(this.active.from, writtenEndOf(this.active, writtenLimitOf));
   }
 
   /**

@@ -18,7 +18,7 @@ import {
   unitIndex,
 } from '../../actors/actor-ids.ts';
 import { DRAIN_CHECK_MS, DRAIN_CHECK_MS_MAX } from '../../actors/config.ts';
-import { knowsTail, slowTailOf, tailOf } from '../../actors/log-memory.ts';
+import { slowTailOf, tailOf } from '../../actors/log-memory.ts';
 import { type ActorId, MessageType } from '../../actors/message.ts';
 import {
   cloned,
@@ -103,7 +103,7 @@ function* attempt(client: LogAccess, change: Change, deadline: Deadline): Proced
     checkCapacity(client, change, spares.length);
     yield* seal(client, map, change);
     if (!(yield* drainFlights(client, map, deadline))) return false;
-    // Nothing yields from here to the proposal, so all of it happens in one flight.
+    // Nothing yields from here to the proposal, so all of it happens in one flight. Other threads still run.
     if (removesLastIntactReplica(client, change)) return false;
     breakOrphanedLock(client, change);
     retainTail(client);
@@ -242,14 +242,12 @@ function breakOrphanedLock(client: LogAccess, change: Change): void {
 }
 
 /**
- * Keeps the next projection from lowering a tail that comes from the units. It may merge the active range
- * with the previous one, or remove the only unit that has the last entry. If a sequencer has granted that
- * entry's position, its counter covers the entry.
+ * Keeps the next projection from lowering the tail of a log without a sequencer. It may merge the active
+ * range with the previous one, or remove the only unit that has the last entry. The condition depends only
+ * on the projection, because other threads may seal or build the sequencer before the proposal.
  */
 function retainTail({ map, memory }: LogAccess): void {
-  if (knowsTail(memory, map)) return;
-  const isCounted = map.sequencer !== NO_SEQUENCER;
-  memory.sequencer.raiseTailFloor(isCounted ? map.active.from : slowTailOf(memory, map));
+  if (map.sequencer === NO_SEQUENCER) memory.sequencer.raiseTailFloor(slowTailOf(memory, map));
 }
 
 /** Returns the next projection, still with the old sequencer, and the spares that it uses (`taken`). */
@@ -278,7 +276,7 @@ function nextProjection(
   const chains: UnitId[][] = [];
   for (let i = 0; i < change.add; i += replicas) chains.push(units.slice(i, i + replicas));
   // Also check the units, because a sequencer that is not built yet may not know what has been written.
-  const at = Math.max(tailOf(memory, map), slowTailOf(memory, map));
+  const at = Math.max(tailOf(memory, map), slowTailOf(memory, map), map.active.from);
   return { projection: withAddedChains(current, chains, at), taken: units.slice(0, change.add) };
 }
 

@@ -1,8 +1,8 @@
 /**
  * Builds the state of a new sequencer once its projection is installed (protocol.md#sequencer-build):
  *
- *   1. Find the tail: one past the highest position written on any replica in the active range, or the old
- *      sequencer's tail if that is higher.
+ *   1. Find the tail: one past the highest position written on any replica, or the old sequencer's tail
+ *      if that is higher.
  *   2. Decide every position below the tail, so that no entry can appear behind the scan.
  *   3. Scan from the tail down to the last checkpoint of the stream state, and collect the last K
  *      positions of each stream. K is the option `backpointers`.
@@ -41,7 +41,7 @@ export function* buildSequencer(client: LogAccess, deadline: Deadline): Procedur
     const tail = Math.max(sequencer.tail(), slowTailOf(client.memory, client.map));
     yield* decideBelow(client, tail);
     const state = yield* scanStreams(client, tail);
-    // A new range may have raised the tail meanwhile, and the built sequencer must not lower it again.
+    // An append from a projection without a sequencer may have filled its position at the tail meanwhile.
     if (client.tail() > tail || client.map.projection.sequencerSince !== since) continue;
     if (!install(client, tail, state)) yield* pause(LOCKED_PAUSE_MS);
   }

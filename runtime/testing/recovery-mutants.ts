@@ -8,6 +8,7 @@ import type { Mutant, Mutation } from './simulation/mutant-copy.ts';
 const TWO_WRITERS = '2A of a stream, 1G of the sequencer';
 const TWO_ENTRIES = '1A of two entries of a stream, 1F, 1G of the sequencer';
 
+const TAIL_RACES = 'runtime/testing/simulation/tail-races';
 const OLD_TOKEN: Mutation = {
   file: 'runtime/log/append-procedure',
   edits: [
@@ -123,7 +124,28 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     what: 'a new sequencer ignores that the tail rose during its build',
     ...SINGLE_BUILD,
-    seenBy: seedsFrom(504_959),
+    seenBy: [TAIL_RACES, /FAIL.*filled during its build/],
+  },
+  {
+    what: 'a seal of the sequencer raises the tail to the start of the active range',
+    file: 'actors/log-memory',
+    edits: [['Math.min(from, granted)', 'from']],
+    seenBy: [TAIL_RACES, /FAIL.*sealed while a rebuild finishes/],
+  },
+  {
+    what: 'the tail is read before the check that the sequencer is built',
+    file: 'actors/log-memory',
+    edits: [
+      ['const slowTail = ', 'const counter = memory.sequencer.tail(); const slowTail = '],
+      ['Math.max(slowTail, memory.sequencer.tail())', 'Math.max(slowTail, counter)'],
+    ],
+    seenBy: [TAIL_RACES, /FAIL.*built while the tail is read/],
+  },
+  {
+    what: 'the slow tail is computed with an outdated projection',
+    file: 'actors/log-memory',
+    edits: [['layoutStore.newestEpoch() > map.epoch', 'false']],
+    seenBy: [TAIL_RACES, /FAIL.*added while the tail is read/],
   },
   {
     what: "a dead thread's chunks are freed although its write without a sequencer is pending",
