@@ -6,6 +6,8 @@ const POLYNOMIAL = 0xedb8_8320;
  * 8 * bytes / 2^32, which is about 1 in 1,600 at this size.
  */
 const CORRECTED_BYTES_MAX = 320 * 1024;
+/** Up to this size, CRC-32 distinguishes one flipped bit from any two. */
+export const UNAMBIGUOUS_BYTES_MAX = 11_450;
 
 export interface FlippedBit {
   /** The index of the byte. */

@@ -16,7 +16,7 @@ export interface FoundCheckpoint extends Omit<CheckpointIndex, 'sections'> {
   /** The position of the checkpoint record. */
   readonly position: number;
   readonly sections: ReadonlyMap<ObjectId, Section>;
-  /** False if the record comes from a damaged batch. It may then have lost a section. */
+  /** False if the record comes from a damaged batch. Any of its fields may then be wrong. */
   readonly isVerified: boolean;
 }
 
@@ -68,6 +68,8 @@ function unverifiedCheckpointIn(
   try {
     found = checkpointIn(log, entry, false);
   } catch (error) {
+    // A section that is no object causes a TypeError.
+    if (error instanceof TypeError) return undefined;
     if (!(error instanceof TangoError) || error.code === 'ERR_DISK_FAILED') throw error;
   }
   if (found === undefined) return undefined;
@@ -81,6 +83,11 @@ function unverifiedCheckpointIn(
       part >= covered && part < position && (record?.kind ?? RecordKind.PART) === RecordKind.PART
     );
   };
-  const isSound = ({ parts }: Section): boolean => Array.isArray(parts) && parts.every(isOwnPart);
+  const isSound = ({ parts, bytes }: Section): boolean =>
+    Array.isArray(parts) &&
+    parts.every((part, i) => isOwnPart(part) && (i === 0 || parts[i - 1] < part)) &&
+    Number.isInteger(bytes) &&
+    bytes > 0 &&
+    bytes <= parts.length * log.shape.segmentBytes;
   return [...sections.values()].every(isSound) ? found : undefined;
 }

@@ -10,8 +10,9 @@ import {
 } from '../../../runtime/objects/base/object-state.ts';
 import { isOfCheckpoint, RecordKind } from '../../../runtime/objects/records/record.ts';
 import type { FoundCheckpoint } from './found-checkpoints.ts';
-import { partialState, unlessInvalid } from './partial-state.ts';
+import { partialState } from './partial-state.ts';
 import { clipped } from './ranges.ts';
+import { type Doubts, unlessInvalid } from './state-remains.ts';
 import type { SurvivingLog } from './surviving-log.ts';
 
 export interface OrphanedState {
@@ -21,6 +22,7 @@ export interface OrphanedState {
   readonly covered: number | undefined;
   readonly type: 'directory' | 'map' | 'unknown';
   readonly state: Uint8Array;
+  readonly doubts?: Doubts;
 }
 
 interface Part {
@@ -74,14 +76,18 @@ function orphanedParts(log: SurvivingLog, above: number): Part[] {
   return all.filter(({ position }) => position >= lastMark);
 }
 
-function recognize(bytes: Uint8Array): Pick<OrphanedState, 'type' | 'state'> | undefined {
+function recognize(
+  bytes: Uint8Array,
+): Pick<OrphanedState, 'type' | 'state' | 'doubts'> | undefined {
   const whole = slicesOfState(bytes);
   const [first] = whole ?? [];
   if (typeof first === 'object' && first !== null && 'entries' in first && 'drops' in first)
     return { type: 'directory', state: bytes };
-  const remains = { bytes, verified: [{ start: 0, end: bytes.length }], isTable: isTable(bytes) };
-  const state = partialState(remains, 'map');
-  if (state !== undefined && slicesOfState(state)?.every(isMapSlice)) return { type: 'map', state };
+  // A part from the middle of a state may begin with the tag of a table, but hardly with its whole header.
+  const form = isTable(bytes) && (bytes[1] | bytes[2] | bytes[3]) === 0 ? 'table' : 'other';
+  const partial = partialState({ bytes, verified: [{ start: 0, end: bytes.length }], form }, 'map');
+  if (partial && slicesOfState(partial.state)?.every(isMapSlice))
+    return { type: 'map', ...partial };
   return whole?.length ? { type: 'unknown', state: bytes } : undefined;
 }
 

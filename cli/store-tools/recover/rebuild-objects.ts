@@ -118,22 +118,24 @@ export class RebuiltObjects {
     const nameInferred = !isNameless && since > this.directory.inferredFrom;
     const hasLostValues = lostKeys.length + lostEntries.length + object.rejected.length > 0;
     const isDamaged = stateLost || isNameless || hasLostValues;
+    const hasDoubts = Object.keys(object.doubts).length > 0;
     this.reports.push({
       name,
       class: type,
-      status: statusOf(lost, isDamaged, nameInferred || referred.length > 0),
+      status: statusOf(lost, isDamaged, hasDoubts || nameInferred || referred.length > 0),
       positions: merged([...referred, ...lost, ...object.rejected.map(single)]),
       ...(stateLost && { stateLost }),
       ...(isNameless && { nameLost: true }),
       ...(nameInferred && { nameInferred }),
       ...(lostKeys.length > 0 && { lostKeys }),
       ...(lostEntries.length > 0 && { lostEntries }),
+      ...object.doubts,
     });
   }
 
   /** Adds the states of a checkpoint whose index is lost as objects of their own. */
   #addOrphans(): void {
-    for (const { type, position, state } of this.#orphaned()) {
+    for (const { type, position, state, doubts } of this.#orphaned()) {
       if (type === 'directory') continue;
       const id = this.directory.newId();
       const name = this.directory.add(`${FOUND_PREFIX}at-${position}`, {
@@ -142,7 +144,15 @@ export class RebuiltObjects {
         since: position,
       });
       this.#setState(id, [state]);
-      this.reports.push({ name, class: type, status: 'damaged', positions: [], nameLost: true });
+      this.reports.push({
+        name,
+        class: type,
+        status: 'damaged',
+        positions: [],
+        nameLost: true,
+        indexUnverified: true,
+        ...doubts,
+      });
     }
   }
 

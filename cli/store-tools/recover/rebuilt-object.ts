@@ -12,9 +12,9 @@ import { decodeValue } from '../../../runtime/objects/values/value-codec.ts';
 import { tableBytesMin } from '../../../runtime/options/open-options.ts';
 import { BUILT_IN_CLASSES } from '../../../tango-objects/built-in-types.ts';
 import { DELETE, SET, SET_IF_ABSENT, SET_UNTIL } from '../../../tango-objects/map/map-operation.ts';
-import { unlessInvalid } from './partial-state.ts';
 import { UNKNOWN_TYPE } from './rebuild-directory.ts';
 import type { StartingState } from './starting-states.ts';
+import { type Doubts, unlessInvalid } from './state-remains.ts';
 import type { Change } from './surviving-changes.ts';
 
 /** The codes and lengths of the usual operations of a map. */
@@ -35,6 +35,7 @@ export class RebuiltObject {
   readonly player: Player;
   /** Whether the starting state has lost elements, or could not be used at all. */
   readonly isPartial: boolean;
+  readonly doubts: Doubts;
   /** The positions of the changes that the object could not apply, because an earlier change is lost. */
   readonly rejected: number[] = [];
   readonly #failure: () => Error | undefined = () => undefined;
@@ -45,6 +46,7 @@ export class RebuiltObject {
     this.id = id;
     this.covered = start.covered;
     this.isPartial = start.isPartial === true;
+    this.doubts = start.doubts ?? {};
     const builtIn = BUILT_IN_CLASSES.find(({ typeName }) => typeName === type);
     if (builtIn === undefined) {
       this.player = recordingPlayer(refers);
@@ -54,7 +56,10 @@ export class RebuiltObject {
     let player = this.#tolerantView(builtIn, name);
     if (start.state !== undefined) player.restore(start.state);
     // The remains of a state may be inconsistent, such as a node without its parent.
-    if (this.isPartial && player.failure()) player = this.#tolerantView(builtIn, name);
+    if (start.doubts !== undefined && player.failure()) {
+      player = this.#tolerantView(builtIn, name);
+      this.isPartial = true;
+    }
     this.player = player;
     this.#failure = () => player.failure();
   }

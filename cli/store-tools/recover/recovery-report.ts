@@ -4,14 +4,15 @@ import { count } from '../../../common/text/numbers.ts';
 import { formatLine } from '../../../tango-objects/export/json-lines.ts';
 import type { LedgerEntry } from './lost-values.ts';
 import type { Range } from './ranges.ts';
+import type { Doubts } from './state-remains.ts';
 
 /** The text lists at most this many ranges or keys in one line. The JSON report has all of them. */
 const LISTED_MAX = 20;
 
-/** 'damaged' means that something is missing, and 'uncertain' that something may be missing. */
+/** 'damaged' means that something is missing, and 'uncertain' that something may be missing or wrong. */
 export type Status = 'complete' | 'uncertain' | 'damaged';
 
-export interface ObjectReport {
+export interface ObjectReport extends Doubts {
   readonly name: string;
   readonly class: string;
   readonly status: Status;
@@ -37,6 +38,8 @@ export interface RecoveryReport {
   readonly endLost: boolean;
   /** The file offsets of flipped bits that were corrected. */
   readonly correctedBytes: readonly number[];
+  /** The corrections in batches so large that two flipped bits elsewhere would look the same. */
+  readonly ambiguousCorrections?: readonly number[];
   readonly damagedBytes: readonly Range[];
   readonly unreadableBytes: readonly Range[];
   readonly lostPositions: readonly Range[];
@@ -75,9 +78,12 @@ export function recoveryAsJson(report: RecoveryReport): string {
 /** Describes the damage in the file. */
 export function describeDamage(report: RecoveryReport): string[] {
   const { correctedBytes, damagedBytes, unreadableBytes, lostPositions } = report;
+  const ambiguous = (report.ambiguousCorrections ?? []).map(String);
   return [
     correctedBytes.length > 0 &&
       `corrected a flipped bit at offset ${listOf(correctedBytes.map(String))}`,
+    ambiguous.length > 0 &&
+      `if more than one bit was damaged near offset ${listOf(ambiguous)}, values there may be wrong`,
     damagedBytes.length > 0 && `damaged bytes: ${rangesOf(damagedBytes)}`,
     unreadableBytes.length > 0 && `unreadable bytes: ${rangesOf(unreadableBytes)}`,
     lostPositions.length > 0 && `lost positions: ${rangesOf(lostPositions)}`,
@@ -113,12 +119,16 @@ function describeLosses(report: RecoveryReport): string[] {
 }
 
 function describeObject(object: ObjectReport): string {
-  const { name, status, positions, lostKeys, lostEntries } = object;
+  const { name, status, positions, lostKeys, lostEntries, unverifiedProperties } = object;
   const entryOf = ({ ledger, entry }: LedgerEntry): string => `entry ${entry} of ledger ${ledger}`;
   const reasons = [
     object.nameLost && 'its name and class are lost',
     object.nameInferred && 'its contents may belong to another name',
     object.stateLost && 'its checkpoint is damaged, so any part of it may be missing',
+    unverifiedProperties &&
+      `these property names may be wrong: ${listOf(unverifiedProperties.map((one) => show(one)))}`,
+    object.elementsInferred && 'some elements were found by a search, and may be parts of a value',
+    object.indexUnverified && "the checkpoint's index is damaged, so it may contain other data",
     positions.length > 0 && `changes may be missing at positions ${rangesOf(positions)}`,
     lostKeys && `the values are lost for the keys ${listOf(lostKeys.map((key) => show(key)))}`,
     lostEntries && `these entries are now empty: ${listOf(lostEntries.map(entryOf))}`,

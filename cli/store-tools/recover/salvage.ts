@@ -18,7 +18,7 @@ import { encodeShape, ID_END, SHAPE_BYTES } from '../../../runtime/store/store-s
 import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { findBatches, type LocatedBatch } from './find-batches.ts';
-import { findFlippedBit } from './flipped-bit.ts';
+import { findFlippedBit, UNAMBIGUOUS_BYTES_MAX } from './flipped-bit.ts';
 import { findCheckpoints, readState } from './found-checkpoints.ts';
 import { findShape } from './lost-header.ts';
 import { NewStore } from './new-store.ts';
@@ -90,12 +90,16 @@ export function salvage(source: TolerantFile, target: OpenFile, options: Salvage
   );
   const firstBlock = headerLost ? [{ start: 0, end: SHAPE_BYTES }] : [];
   const corrected = [correctedAt, ...chain.map((batch) => batch.correctedAt)];
+  const ambiguousCorrections = chain
+    .filter(({ flipped, header }) => flipped && header.bytes > UNAMBIGUOUS_BYTES_MAX)
+    .flatMap((batch) => batch.correctedAt ?? []);
   return {
     ...NO_LOSSES,
     closed: window === 0 && !endLost,
     headerLost,
     endLost,
     correctedBytes: corrected.filter((offset) => offset !== undefined),
+    ...(ambiguousCorrections.length > 0 && { ambiguousCorrections }),
     damagedBytes: merged([
       ...firstBlock,
       ...gaps.flatMap(({ bytes }) => bytes),

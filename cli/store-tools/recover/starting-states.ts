@@ -3,8 +3,9 @@ import type { DirectoryEntry } from '../../../runtime/objects/hosting/directory.
 import { streamOf } from '../../../runtime/objects/records/record.ts';
 import { isKnownClass } from '../../../tango-objects/export/classes.ts';
 import { type FoundCheckpoint, readState } from './found-checkpoints.ts';
-import { partialState, remainsOf } from './partial-state.ts';
+import { partialState } from './partial-state.ts';
 import { clipped, merged } from './ranges.ts';
+import { type Doubts, remainsOf } from './state-remains.ts';
 import type { Loss, StreamLosses } from './stream-losses.ts';
 import type { SurvivingLog } from './surviving-log.ts';
 
@@ -22,6 +23,8 @@ export interface StartingState {
   readonly state: Uint8Array | undefined;
   /** Whether the state lacks the elements of lost parts. */
   readonly isPartial?: boolean;
+  /** Present if the state comes from a damaged checkpoint. */
+  readonly doubts?: Doubts;
 }
 
 type StoredObject = Pick<DirectoryEntry, 'id' | 'type' | 'since'>;
@@ -53,8 +56,10 @@ export function startingStates(
 ): StartingState[] {
   const lossesOf = ({ id }: StoredObject, start: number, end?: number): Loss[] =>
     remains.losses.of(streamOf(id), start, end);
+  const checkpoints = remains.checkpoints.map((one) => withReliableSections(one, objects));
+  const reliable = { ...remains, checkpoints };
   const chosen = objects.map((object) => {
-    const start = intactState(remains, object);
+    const start = intactState(reliable, object);
     const isUsable = !lacksHistory(remains, lossesOf(object, start.covered));
     return { object, start: isUsable ? start : (damagedState(remains, object, start) ?? start) };
   });
@@ -69,7 +74,7 @@ export function startingStates(
       const included = lossesOf(object, object.since, start.covered);
       const [shared] = included.flatMap((loss) => clipped(missed, loss.start, loss.end));
       if (shared === undefined) continue;
-      const earlier = intactState(remains, object, shared.start);
+      const earlier = intactState(reliable, object, shared.start);
       if (lacksHistory(remains, lossesOf(object, earlier.covered))) continue;
       one.start = earlier;
       isSettled = false;
@@ -78,18 +83,42 @@ export function startingStates(
   return chosen.map(({ start }) => start);
 }
 
+/**
+ * Removes the sections of an unverified index that nothing confirms. A digest confirms the list of parts. The
+ * ids are confirmed if every object has a section, because a wrong id would leave one object without.
+ */
+function withReliableSections(
+  checkpoint: FoundCheckpoint,
+  objects: readonly StoredObject[],
+): FoundCheckpoint {
+  const { isVerified, covered, sections } = checkpoint;
+  if (isVerified) return checkpoint;
+  const hasAllIds = objects.every(({ id, since }) => since >= covered || sections.has(id));
+  const reliable = [...sections].filter(([, { digest }]) => hasAllIds && digest >= 0);
+  return { ...checkpoint, sections: new Map(reliable) };
+}
+
 /** Returns what is left of the newest state above `intact`, or undefined if nothing is left. */
 function damagedState(
   { log, checkpoints }: Remains,
   { id, type }: StoredObject,
   intact: StartingState,
 ): StartingState | undefined {
-  if (!isKnownClass(type)) return undefined;
-  for (const { covered, sections } of checkpoints) {
+  for (const { covered, sections, isVerified } of checkpoints) {
     const section = covered > intact.covered ? sections.get(id) : undefined;
-    const remains = section && remainsOf(log, section);
-    const state = remains && partialState(remains, type);
-    if (state !== undefined) return { covered, state, isPartial: true };
+    if (section === undefined) continue;
+    const doubts: Doubts = isVerified ? {} : { indexUnverified: true };
+    const state = isVerified ? undefined : readState(log, section);
+    if (state !== undefined) return { covered, state, doubts };
+    const remains = isKnownClass(type) ? remainsOf(log, section) : undefined;
+    const partial = remains && partialState(remains, type);
+    if (partial === undefined) continue;
+    return {
+      covered,
+      state: partial.state,
+      isPartial: true,
+      doubts: { ...doubts, ...partial.doubts },
+    };
   }
   return undefined;
 }

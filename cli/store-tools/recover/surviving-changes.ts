@@ -43,6 +43,8 @@ export class SurvivingChanges {
   readonly #log: SurvivingLog;
   readonly #losses: StreamLosses;
   readonly #checkpoints = new CheckpointTable();
+  /** The verdicts and limits of these checkpoints may be wrong, so they count as lost. */
+  readonly #unverified: FoundCheckpoint[] = [];
   /** The records without effect, as `position:index`. */
   readonly #skipped = new Set<string>();
   readonly #committed = new LastChanges();
@@ -53,7 +55,10 @@ export class SurvivingChanges {
   constructor(log: SurvivingLog, checkpoints: readonly FoundCheckpoint[], losses: StreamLosses) {
     this.#log = log;
     this.#losses = losses;
-    for (const checkpoint of checkpoints) this.#checkpoints.add(checkpoint);
+    for (const checkpoint of checkpoints) {
+      if (checkpoint.isVerified) this.#checkpoints.add(checkpoint);
+      else this.#unverified.push(checkpoint);
+    }
     for (const entry of log.entries()) {
       for (const index of entry.records.keys()) {
         if (!this.#takesEffect(entry, index)) this.#skipped.add(`${entry.position}:${index}`);
@@ -82,9 +87,13 @@ export class SurvivingChanges {
     if (record.kind === RecordKind.MARK && isOfCheckpoint(record)) this.#lastMark = position;
     if (streams.includes(CHECKPOINTS_ID)) return false;
     if (record.kind === RecordKind.LARGE) {
-      if (this.#isBelowLimit(lowestOf(record), position)) return false;
+      const lowest = lowestOf(record);
+      if (this.#isBelowLimit(lowest, position)) return false;
       if (this.#checkpoints.verdictOf(position, index) === false) return false;
-      record = this.#log.reassemble(record);
+      const mayBeBelowLimit = this.#unverified.some(
+        (one) => lowest < one.covered && one.position < position,
+      );
+      record = mayBeBelowLimit ? undefined : this.#log.reassemble(record);
     }
     if (record === undefined) {
       for (const stream of streams) this.#losses.add(stream, position, true);

@@ -149,12 +149,24 @@ export class SurvivingLog {
     return isChange ? { ...record, from: parts[0] } : record;
   }
 
+  /** Returns the contents of the damaged batches in which the entry at `position` was lost. */
+  damagedBytesAround(position: number): Uint8Array[] {
+    const gap = this.gaps.find(
+      ({ positions: { start, end } }) => start <= position && position < end,
+    );
+    return (gap?.bytes ?? []).map((range) => this.#read(range));
+  }
+
+  #read({ start, end }: Range): Uint8Array {
+    const bytes = new Uint8Array(end - start);
+    this.#file.read(bytes, start);
+    return bytes;
+  }
+
   #addGap(positions: Range, bytes: readonly Range[], mayHaveEntries: boolean): void {
     this.gaps.push({ positions, bytes, mayHaveEntries });
-    for (const { start, end } of bytes) {
-      const remains = new Uint8Array(end - start);
-      this.#file.read(remains, start);
-      for (const entry of unverifiedEntries(remains, positions, this.shape.backpointers))
+    for (const range of bytes) {
+      for (const entry of unverifiedEntries(this.#read(range), positions, this.shape.backpointers))
         this.unverified.set(entry.position, entry);
     }
   }

@@ -5,14 +5,18 @@ import { FIRST_OBJECT_ID } from '../../../../runtime/objects/base/checkpoint-ind
 import type { BatchRecord } from '../../../../runtime/objects/records/record.ts';
 import { encodeBatch } from '../../../../runtime/objects/records/record-writer.ts';
 import { checkOpenOptions } from '../../../../runtime/options/open-options.ts';
+import { Absent } from '../../../../runtime/store/batch.ts';
 import { BatchWriter } from '../../../../runtime/store/batch-writer.ts';
 import { encodeShape, shapeOf } from '../../../../runtime/store/store-shape.ts';
 import { TolerantFile } from '../../../../runtime/store/tolerant-file.ts';
 import { EntryKind, streamHeaderWords } from '../../../../shared-memory/entry-layout.ts';
 import { linkIntoStream } from '../../../../shared-memory/stream-header.ts';
 import { writeNewStore } from '../../backup-store.ts';
+import { findBatches } from '../find-batches.ts';
+import { findShape } from '../lost-header.ts';
 import type { RecoveryReport } from '../recovery-report.ts';
 import { salvage } from '../salvage.ts';
+import { SurvivingLog } from '../surviving-log.ts';
 
 export const BLOCK_BYTES = 4096;
 
@@ -55,6 +59,42 @@ export function sourceOf({ bytes, unreadable = [] }: DamagedFile): TolerantFile 
   return new TolerantFile({ size: () => bytes.length, read });
 }
 
+export function logOf(bytes: Buffer): SurvivingLog {
+  const source = sourceOf({ bytes });
+  const { layout } = findShape(source, false);
+  return new SurvivingLog(source, layout, findBatches(source, layout, false));
+}
+
+/** Returns a copy with one batch for each retained position, so that damage affects only one entry. */
+export function inSmallBatches(file: Buffer): Buffer {
+  const log = logOf(file);
+  const { trimMark, end, shape } = log;
+  const { id, segmentBytes } = shape;
+  const segments = 2 * Math.ceil(file.length / segmentBytes);
+  const copy = Buffer.alloc(BLOCK_BYTES + segments * segmentBytes);
+  copy.set(encodeShape(findShape(sourceOf({ bytes: file }), false).shape));
+  const batch = new BatchWriter(segmentBytes);
+  const fields = {
+    trimMark,
+    segments,
+    threads: log.batches.at(-1)?.header.threads ?? 0,
+    window: 0,
+  };
+  let [offset, before] = [BLOCK_BYTES, 0];
+  for (let first = trimMark; first <= end; first++) {
+    const bytes = log.entryAt(first)?.bytes;
+    batch.begin(segmentBytes);
+    if (bytes === undefined) batch.addAbsent(Absent.JUNK);
+    else batch.addEntry(bytes, 0, bytes.length);
+    const free = segmentBytes - ((offset - BLOCK_BYTES) % segmentBytes);
+    if (batch.bytes > free) offset += free;
+    const head = { ...fields, number: first - trimMark + 1, before, first };
+    copy.set(batch.finish(id, offset, head), offset);
+    [offset, before] = [offset + batch.bytes, batch.checksum];
+  }
+  return copy;
+}
+
 /** Recovers the file to a new directory in `folder`. The report has no objects if no entry is lost. */
 export async function recoverFile(
   damaged: DamagedFile,
@@ -72,7 +112,7 @@ export function fileWith(records: readonly BatchRecord[]): Buffer {
   const shape = shapeOf(checkOpenOptions({}), 1);
   const pieces = [Buffer.from(encodeShape(shape))];
   const earlier = new Float64Array(shape.backpointers).fill(-1);
-  const batch = new BatchWriter(BLOCK_BYTES);
+  const batch = new BatchWriter(shape.entryBytesMax);
   const fields = { trimMark: 0, threads: 0, segments: 2, window: 0 };
   let [offset, before] = [BLOCK_BYTES, 0];
   for (const [position, record] of records.entries()) {
@@ -81,7 +121,7 @@ export function fileWith(records: readonly BatchRecord[]): Buffer {
     const payload = encodeBatch(0, 0, [record]);
     const writer = { writerThread: 0, writerSequence: 0, epoch: 1, kind: EntryKind.OBJECTS };
     const header = { ...writer, position, payloadBytes: payload.length, streamCount: 1 };
-    batch.begin(BLOCK_BYTES);
+    batch.begin(shape.entryBytesMax);
     batch.addNewEntry(header, headers, headers.length, payload);
     const head = { ...fields, number: position + 1, before, first: position };
     pieces.push(Buffer.from(batch.finish(shape.id, offset, head)));

@@ -1,0 +1,98 @@
+/** Reads what follows the entries of a damaged table. Offsets count from the state's tag. */
+import { decodeValue } from '../../../runtime/objects/values/value-codec.ts';
+import * as format from '../../../runtime/objects/values/value-format.ts';
+import * as layout from '../../../tango-objects/tables/table-layout.ts';
+import { without } from './ranges.ts';
+import { type StateRemains, unlessInvalid } from './state-remains.ts';
+
+/** The offset of the first entry. */
+export const ENTRIES_AT = 8;
+const SHAPES_BYTES_MAX = layout.SHAPES_MAX * layout.SHAPE_BYTES_MAX;
+
+export interface TableEnd {
+  /** An upper bound for the end of the last entry. */
+  readonly entriesEnd: number;
+  /** The start of each entry, and the end of the last entry. Any of them may be wrong. */
+  readonly starts: Uint32Array;
+  /** The property names of each shape. The list is empty if they are lost. */
+  readonly shapes: readonly string[][];
+  readonly areShapesVerified: boolean;
+}
+
+interface Footer {
+  readonly size: number;
+  readonly boundsAt: number;
+  readonly startsAt: number;
+  readonly shapesAt: number;
+  readonly shapes: string[][] | undefined;
+}
+
+export function readTableEnd({ bytes, verified, aroundEnd = [] }: StateRemains): TableEnd {
+  const state = bufferOf(bytes);
+  const footerAt = state.length - layout.FOOTER_BYTES;
+  const footer = footerIn(state, footerAt, footerAt) ?? searchFooter(aroundEnd, footerAt);
+  const { size = -1, startsAt = 0 } = footer ?? {};
+  const starts = new Uint32Array(size + 1).map(
+    (_, i) => ENTRIES_AT + state.readUInt32LE(startsAt + 4 * i),
+  );
+  if (footer?.shapes === undefined) {
+    const shapes = searchShapes(state, footerAt);
+    return { entriesEnd: state.length, starts, shapes, areShapesVerified: false };
+  }
+  const unverified = without([{ start: footer.shapesAt, end: state.length }], verified);
+  const { boundsAt: entriesEnd, shapes } = footer;
+  return { entriesEnd, starts, shapes, areShapesVerified: unverified.length === 0 };
+}
+
+export function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, length);
+}
+
+/** Reads the footer at offset `at` of `bytes`. Its offset in the state is `footerAt`. */
+function footerIn(bytes: Buffer, at: number, footerAt: number): Footer | undefined {
+  if (at < 0 || bytes.readUInt32LE(at + layout.LAYOUT_AT) !== layout.LAYOUT) return undefined;
+  const size = bytes.readUInt32LE(at + layout.SIZE_AT);
+  const boundsAt = ENTRIES_AT + bytes.readUInt32LE(at + layout.BOUNDS_AT);
+  const startsAt = boundsAt + 16 * layout.blockCount(size);
+  const shapesAt = startsAt + 4 * (size + 1 + layout.slotCount(size));
+  if (size > boundsAt || shapesAt >= footerAt) return undefined;
+  const shapes = shapesIn(bytes, at - (footerAt - shapesAt), at);
+  return { size, boundsAt, startsAt, shapesAt, shapes };
+}
+
+/** Searches for a footer that fits the size of the state, and the shapes before it. */
+function searchFooter(areas: readonly Uint8Array[], footerAt: number): Footer | undefined {
+  for (const area of areas.map(bufferOf)) {
+    for (let at = 0; at + layout.FOOTER_BYTES <= area.length; at++) {
+      const footer = footerIn(area, at, footerAt);
+      if (footer?.shapes !== undefined) return footer;
+    }
+  }
+  return undefined;
+}
+
+/** Returns the longest list of shapes that ends at a damaged footer. */
+function searchShapes(state: Buffer, footerAt: number): string[][] {
+  for (let at = Math.max(0, footerAt - SHAPES_BYTES_MAX); at < footerAt; at++) {
+    const shapes = shapesIn(state, at, footerAt);
+    if (shapes !== undefined) return shapes;
+  }
+  return [];
+}
+
+/** Returns true at an array that is empty or begins with an array. It spares a search most decoding. */
+function mayBeShapes(bytes: Buffer, start: number): boolean {
+  const isArray = (head: number): boolean =>
+    head === format.LONG_ARRAY || (head & ~format.SHORT_ARRAY_MAX) === format.SHORT_ARRAY;
+  const at = bytes[start] === format.WITH_REFERENCES ? start + 1 : start;
+  if (bytes[at] === format.SHORT_ARRAY) return true;
+  return isArray(bytes[at]) && isArray(bytes[at + (bytes[at] === format.LONG_ARRAY ? 2 : 1)]);
+}
+
+function shapesIn(bytes: Buffer, start: number, end: number): string[][] | undefined {
+  if (!mayBeShapes(bytes, start)) return undefined;
+  const shapes = unlessInvalid(() => decodeValue(bytes, start, end));
+  const isShape = (names: unknown): boolean =>
+    Array.isArray(names) && [...names].every((name) => typeof name === 'string');
+  return Array.isArray(shapes) && [...shapes].every(isShape) ? shapes : undefined;
+}
