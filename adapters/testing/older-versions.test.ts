@@ -55,7 +55,7 @@ async function run(aliases: Aliases, args: string[], env: object = {}): Promise<
 /** Defines a test that expects exactly `count` cases to match `pattern` and pass. */
 function testCases(aliases: Aliases, pattern: string, count: number): void {
   optionalTest(`${Object.values(aliases)[0]} passes the cases of the current version`, async () => {
-    const env = { CASE: pattern, LONG: '', NO_COLOR: '1' };
+    const env = { CASE: pattern, LONG: '', SAMPLE_SEED: '0', NO_COLOR: '1' };
     const output = await run(aliases, ['dist/adapters/testing/adapters.test.js'], env);
     assert.is(Number(/Passed: +(\d+)/.exec(output)?.[1]), count);
   });

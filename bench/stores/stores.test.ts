@@ -5,7 +5,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { open, type Tango } from '../../index.ts';
-import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
+import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { type ObjectCalls, objectOf } from '../workloads/clients/object-client.ts';
 import { Resources } from '../workloads/module-calls.ts';
@@ -23,7 +23,7 @@ const AT_ONCE = 10;
 
 const stores = suite('stores');
 
-for (const store of someOf(STORES, 2)) {
+for (const store of STORES) {
   const test = withStore(store, stores, stores);
 
   test(`${store}: every client reads the writes of all clients`, async () => {

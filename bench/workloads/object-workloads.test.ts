@@ -12,7 +12,7 @@ import { runTiny, withStore } from './testing/tiny-trial.ts';
 const workload = suite('workloads on objects');
 const logBytes = 2 ** 27;
 
-for (const store of someOf(['tangolog', 'postMessage', 'lmdb', 'sqlite', 'level'], 2)) {
+for (const store of ['tangolog', 'postMessage', 'lmdb', 'sqlite', 'level']) {
   withStore(
     store,
     workload,
