@@ -83,7 +83,7 @@ export class Erasure {
   /** The segments from this index on have been erased. Undefined until the file has been shrunk. */
   #erasedFrom: number | undefined;
 
-  /** Runs the next step. Returns OK or DAMAGED if it was the last. */
+  /** Runs the next step. Returns OK, STILL_IN_USE or DAMAGED if it was the last. */
   step(writer: SegmentWriter, calls: ShrinkCalls): number | undefined {
     const { segments } = writer;
     if (this.#erasedFrom === undefined) {
@@ -97,9 +97,21 @@ export class Erasure {
     calls.blocking(() => {
       isIntact = tryErase(writer, index);
     });
-    if (!isIntact) return DAMAGED;
+    if (!isIntact) return isTrimmed(writer, index) ? STILL_IN_USE : DAMAGED;
     return index === 0 ? SlotOutcome.OK : undefined;
   }
+}
+
+/**
+ * Whether the file records a trim of the whole segment. This process may still list such a segment as used
+ * when another process has already erased or reused its successor, which is no damage.
+ */
+function isTrimmed({ file, shape, segments }: SegmentWriter, index: number): boolean {
+  const { used } = segments;
+  const next = used.at(used.findIndex((segment) => segment.index === index) + 1);
+  const newest = segmentOffset(segments.index ?? 0, shape.segmentBytes);
+  const trimMark = new BatchLoader(file, shape).firstHeaderAt(newest)?.trimMark ?? -1;
+  return next !== undefined && next.first <= trimMark;
 }
 
 /** Erases a free segment, or the rest of a segment in use. Returns false, and erases nothing, on damage. */
