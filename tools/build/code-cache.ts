@@ -9,12 +9,13 @@
  * V8 compares only the length of the source, and may crash on damaged data. The checksum therefore covers the
  * file's name, the source and the rest of the file. Writers thus need no lock or temporary file.
  */
+/// <reference lib="es2024.arraybuffer" />
 import {
   closeSync,
   fstatSync,
   openSync,
   readdirSync,
-  readFileSync,
+  readSync,
   rmSync,
   type Stats,
   statSync,
@@ -51,7 +52,7 @@ export class CachedScript {
 
   /** Compiles the file, which must be ASCII, with its cache if that is usable. */
   constructor(filename: string) {
-    const source = readFileSync(filename);
+    const source = withFile(filename, readReleasable);
     const name = cacheName(filename);
     this.#path = join(dirname(filename), name);
     this.#sourceStats = statSync(filename);
@@ -60,6 +61,8 @@ export class CachedScript {
     const cache = file && { cachedData: file.subarray(DATA) };
     this.script = new Script(source.toString('latin1'), { filename, ...cache });
     if (file && !this.script.cachedDataRejected) this.score = file.readUInt32LE(SCORE);
+    source.buffer.resize(0);
+    file?.buffer.resize(0);
   }
 
   /**
@@ -89,21 +92,18 @@ export class CachedScript {
   }
 
   /** Returns undefined if the cache is missing, damaged, stale or not to be trusted. */
-  #read(): Buffer | undefined {
+  #read(): Buffer<ArrayBuffer> | undefined {
     try {
-      const fd = openSync(this.#path, 'r');
-      try {
+      return withFile(this.#path, (fd) => {
         // A cache is executable code, so it must be as hard to change as the script.
         const { uid, mode } = fstatSync(fd);
         const extraRights = mode & ~this.#sourceStats.mode & WRITABLE_BY_OTHERS;
         if (uid !== this.#sourceStats.uid || extraRights !== 0) return undefined;
-        const file = readFileSync(fd);
+        const file = readReleasable(fd);
         return file.length > DATA && file.readUInt32LE() === this.#checksum(file)
           ? file
           : undefined;
-      } finally {
-        closeSync(fd);
-      }
+      });
     } catch {
       return undefined;
     }
@@ -120,6 +120,30 @@ function cacheName(filename: string): string {
   const { version, platform, arch } = process;
   const variant = crc32(header, RETAINS_PATH ? crc32(filename) : 0);
   return `${version}-${platform}-${arch}-${variant.toString(16)}.cache`;
+}
+
+function withFile<T>(path: string, read: (fd: number) => T): T {
+  const fd = openSync(path, 'r');
+  try {
+    return read(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/**
+ * Reads a file into a resizable buffer, whose memory resize(0) returns to the system. An ordinary buffer
+ * would stay resident in the malloc arena of each thread, even after it has been garbage-collected.
+ */
+function readReleasable(fd: number): Buffer<ArrayBuffer> {
+  const { size } = fstatSync(fd);
+  const bytes = Buffer.from(new ArrayBuffer(size, { maxByteLength: size }), 0, size);
+  for (let at = 0; at < size; ) {
+    const count = readSync(fd, bytes, at, size - at, at);
+    if (count === 0) return bytes.subarray(0, at);
+    at += count;
+  }
+  return bytes;
 }
 
 function removeOldCaches(folder: string): void {
