@@ -10,7 +10,7 @@ import { TangoMap } from './map/tango-map.ts';
 /** Anything that can open objects: a Tango or a snapshot. */
 type ObjectOpener = Pick<ObjectsAt, 'object'>;
 
-/** Calls `open`, and applies the options of a lock, which cannot read them itself. Ignores unknown options. */
+/** Calls `open`, and applies the options of a lock, which cannot read them. Ignores unknown options. */
 export function openWithOptions<O>(
   type: ObjectType<O>,
   options: unknown,
