@@ -189,7 +189,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
         'const limit = to <= from || tail <= from ? 0 : start + rowsBefore(tail - from, i, extents.length);',
       ],
     ],
-    seenBy: seedsFrom(3251),
+    seenBy: seedsFrom(7450),
   },
   {
     what: 'an append fails because a repair has failed',
@@ -201,7 +201,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     what: 'an append whose chain is lost writes somewhere else',
     file: 'runtime/log/append-operation',
     edits: [['if (this.extent.chain.length === 0)', 'if (false)']],
-    seenBy: seedsFrom(12636),
+    seenBy: seedsFrom(16907),
   },
   {
     what: 'a rebuild under a seal uses up all free memory',
@@ -242,7 +242,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
         'this.flight.enter();',
       ],
     ],
-    seenBy: seedsFrom(695),
+    seenBy: seedsFrom(819),
   },
   {
     what: 'the streams of a checkpoint are forgotten',
