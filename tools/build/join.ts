@@ -88,11 +88,13 @@ function buildLibrary() {
     export { default as poolWorker } from './${POOL_WORKER}';
     export { setTimeout } from './shared-memory/real-time.js';
     export { imported } from ${ON_DEMAND};`;
+  // This runs in the main context: Node 24 aborts if another context is the first to read DOMException.
+  const readGlobals = `(({ ${NODE_GLOBALS} }) => ({ ${NODE_GLOBALS} }))(globalThis)`;
   // `node -e` and the REPL have a global `exports`, which belongs to the application.
   const head = `(typeof exports === "object" && exports !== globalThis.exports ? exports : {})
-.evaluate = (function (require, filename, globals) {
+.evaluate = (function (require, filename) {
 "use strict";
-const { ${NODE_GLOBALS} } = globals;
+const { ${NODE_GLOBALS} } = require("node:vm").runInThisContext(${JSON.stringify(readGlobals)});
 const module = {}, moduleUrl = require("node:url").pathToFileURL(filename).href;`;
   return build({
     ...COMMON,

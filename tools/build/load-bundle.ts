@@ -13,7 +13,7 @@ export interface Bundle {
   readonly setTimeout: typeof setTimeout;
 }
 
-type Evaluate = (load: NodeJS.Require, filename: string, globals: object) => Bundle;
+type Evaluate = (load: NodeJS.Require, filename: string) => Bundle;
 
 /** When a process that keeps running saves its cache. A process that is killed emits no `exit` event. */
 const SAVE_AFTER_MS = 10_000;
@@ -25,7 +25,7 @@ export const cached = canUseCache() ? new CachedScript(filename) : undefined;
 
 const evaluate: Evaluate = cached?.script.runInThisContext() ?? require('./library.js').evaluate;
 
-export const bundle = isSandbox ? evaluateInSandbox() : evaluate(require, filename, globalThis);
+export const bundle = isSandbox ? evaluateInSandbox() : evaluate(require, filename);
 
 if (cached !== undefined && cached.score !== COMPLETE && isMainThread) {
   // A process that has used more of the library than the cache's writer adds its functions to the cache.
@@ -43,7 +43,7 @@ function evaluateInSandbox(): Bundle {
   const key = Symbol.for(filename);
   // Node 20.15 and 22.2 have no getBuiltinModule().
   const load = mainGlobal.process.getBuiltinModule?.('node:module').createRequire(filename);
-  instances[key] ??= evaluate(load ?? require, filename, mainGlobal);
+  instances[key] ??= evaluate(load ?? require, filename);
   return instances[key];
 }
 
