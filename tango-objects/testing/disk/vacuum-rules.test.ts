@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
+import { PendingTrims } from '../../../runtime/log/trims.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock, PinKind } from '../../../shared-memory/view-table.ts';
 import { open, type Tango } from '../../tango.ts';
@@ -140,18 +141,25 @@ test('erases what has expired while the store was closed, in objects that are no
 async function checkSlowFeed(tango: Tango, reader: Peer): Promise<void> {
   const map = await tango.map('map');
   const delivered = reader.run(async ({ tango, report }) => {
+    const map = await tango.map('map');
     const feed = tango.changes({ objects: ['map'] });
     let count = 0;
     report('started');
     for await (const _change of feed) {
-      if (++count === 10) break;
-      await new Promise((resolve) => setTimeout(resolve, 40));
+      if (++count === 100) break;
+      if (!map.has('hurry')) await new Promise((resolve) => setTimeout(resolve, 200));
     }
     return count;
   });
   await reader.reported();
-  for (let i = 0; i < 10; i++) await map.set(1, i);
-  assert.equal(await Promise.all([delivered, tango.vacuum()]), [10, { skipped: [] }]);
+  for (let i = 0; i < 100; i++) map.setSync(1, i);
+  // The feed lags until the vacuum has had time to trim.
+  const { counters } = viewsOf(tango).client.memory;
+  const hurried = until('the checkpoint', () => counters.sumOf('checkpoints') > 0)
+    .then(() => sleep(500))
+    .then(() => map.set('hurry', true));
+  const [count] = await Promise.all([delivered, tango.vacuum(), hurried]);
+  assert.is(count, 100);
 }
 
 test('waits for a feed of another thread', async () => {
@@ -163,6 +171,17 @@ test('waits for a feed of another process', async () => {
   const options = { directory: logs.directory, processes: true };
   const tango = await logs.openWithThreads(options);
   await checkSlowFeed(tango, await logs.addPeer(Peer.inProcess()).open(options));
+});
+
+test('defers the trim of another process until the feed pin has reached it', async () => {
+  const { client, link } = viewsOf(await logs.open());
+  const trims = new PendingTrims(client);
+  const ends = [9, 10].map((position) => {
+    client.memory.views.pin(link.thread, position, PinKind.FEED);
+    trims.add(10);
+    return trims.unpinnedEnd();
+  });
+  assert.equal(ends, [0, 10]);
 });
 
 test('stops waiting for a feed whose consumer has stalled', async () => {

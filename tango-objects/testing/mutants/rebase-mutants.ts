@@ -87,7 +87,7 @@ export const REBASE_MUTANTS: readonly Mutant[] = [
     what: 'a vacuum does not wait for the feeds of another process',
     file: 'runtime/log/trims',
     edits: [['feed < next.position', 'false']],
-    seenBy: ['tango-objects/testing/disk/vacuum-rules', 'feed of another process'],
+    seenBy: ['tango-objects/testing/disk/vacuum-rules', 'defers the trim'],
   },
   {
     what: 'a value gets a shape whose property names are in another order',
