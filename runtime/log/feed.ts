@@ -188,7 +188,7 @@ export class Feed<T> implements AsyncGenerator<T, undefined, undefined> {
     const { to, isDurableOnly, signal, checkOpen } = this.#bounds;
     try {
       this.#progress.onRead();
-      while (this.#client.sharedStore?.trySync() === false) await yieldToEventLoop();
+      while (!this.#client.trySync()) await yieldToEventLoop();
       const end = to === undefined ? Number.POSITIVE_INFINITY : Math.min(to, this.#client.tail());
       while (this.#readLimit.limit >= 0) {
         if (signal?.aborted) throw abortedError(signal);

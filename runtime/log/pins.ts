@@ -102,7 +102,7 @@ class OpenPin implements Pin {
 }
 
 /** The pins of one kind in one thread. */
-export class ThreadPins {
+class ThreadPins {
   readonly #kind: PinKind;
   readonly #thread: ThreadIndex;
   /** The number of pins at each position. Feeds that keep up with the log share a few positions. */

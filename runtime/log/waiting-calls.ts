@@ -130,7 +130,7 @@ export class WaitingCalls {
     // Listen BEFORE the check, so that any append after the check sends a notification.
     arrivals.listen(this.#onArrival, this.#wakeMask);
     sharedStore?.watch();
-    if (sharedStore?.trySync() === false || this.#log.end() > this.#seen) return yieldToEventLoop();
+    if (!this.#client.trySync() || this.#log.end() > this.#seen) return yieldToEventLoop();
     checkCanBecomeDurable(this.#client);
     return new Promise((resolve) => {
       this.#resume = resolve;

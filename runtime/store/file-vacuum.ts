@@ -104,7 +104,7 @@ export class Erasure {
 
 /**
  * Whether the file records a trim of the whole segment. This process may still list such a segment as used
- * when another process has already erased or reused its successor, which is no damage.
+ * when another process has already erased or reused its successor, which is not damage.
  */
 function isTrimmed({ file, shape, segments }: SegmentWriter, index: number): boolean {
   const { used } = segments;

@@ -9,7 +9,7 @@ import { running } from '../../runtime/objects/base/running.ts';
 
 const BOUNDS = ['gte', 'gt', 'lte', 'lt', 'prefix'];
 /** These names are also common in the data of events, so they count only if the object has no others. */
-const MODIFIERS = ['offset', 'limit', 'index', 'equals', 'reverse'];
+const MODIFIERS = ['start', 'end', 'offset', 'limit', 'index', 'equals', 'reverse'];
 
 /** Throws ERR_INVALID_ARGUMENT if the arguments of a call of `method` start with a range. */
 export function checkNoRange(method: string, args: ArrayLike<unknown>): void {

@@ -7,8 +7,7 @@
  */
 
 import { types } from 'node:util';
-import { checkFunction, invalid, show } from '../../common/arguments.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { checkFunction, invalid } from '../../common/arguments.ts';
 import type { Durability } from '../../runtime/log/durability.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
@@ -50,6 +49,7 @@ import {
 } from './map-options.ts';
 import { MapView } from './map-view.ts';
 import { isRanked, type QueryCursor } from './ranked-cursor.ts';
+import { asyncUpdateError, missingReturnError, warnOfErasedValue } from './update-mistakes.ts';
 import { type Cursor, NEVER } from './versioned-entries.ts';
 
 export abstract class ReplicatedMap<K, V, I extends string = string> extends MapView<K, V> {
@@ -416,7 +416,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
    * @param fn Receives its own copy of the current value, which it may modify and return, or `undefined` if
    *   the key is absent. It must be synchronous, and it runs again after a conflict.
    * @param options `ttlMs` applies only to a new key. An existing key keeps its deadline.
-   * @throws `ERR_INVALID_ARGUMENT` if `fn` modifies its copy and returns `undefined`. Nothing changes.
+   * @throws `ERR_INVALID_ARGUMENT` if `fn` modifies its copy and returns `undefined`. Nothing changes. If
+   *   the copy is unchanged, `undefined` is stored, with the warning `TANGO_UPDATE_UNDEFINED` once per map.
    * @throws `ERR_CONFLICT` and the other errors of {@link Tango.transact}.
    * @example
    * ```js
@@ -470,8 +471,8 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
 
   /** Builds the operation for clear(). Rejects a range, because ignoring it would delete every key. */
   protected clearing(range: unknown): Operation<K> {
-    checkNoRange('clear', [{ ...(range as object) }]);
-    return [CLEAR];
+    if (range === undefined) return [CLEAR];
+    throw invalid('options', range, 'undefined: only a sorted map can clear a range');
   }
 
   /**
@@ -612,6 +613,16 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     return bytes;
   }
 
+  /** Only a codec can see private fields. Its bytes count unless they vary anyway, as with encryption. */
+  #differs(copy: V, original: V): boolean {
+    if (!isDeepEqual(copy, original)) return true;
+    if (this.valueCodec === undefined) return false;
+    const [first, second, current] = [original, original, copy].map((value) =>
+      Buffer.from(this.#encode(value) as Uint8Array),
+    );
+    return first.equals(second) && !first.equals(current);
+  }
+
   #runUpdate(key: K, fn: (value: V | undefined) => V, options: ExpiryOptions | undefined): V {
     if (typeof fn !== 'function') throw invalid('fn', fn, 'a function of the value');
     let deadline = options === undefined ? NEVER : this.#deadlineOf('update', options);
@@ -625,7 +636,9 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     const value = fn(copy);
     if (value === undefined && typeof copy === 'object') {
       const original = this.valueCodec === undefined ? before : this.read(stored);
-      if (!isDeepEqual(copy, original)) throw missingReturnError(this.name, key);
+      if (this.#differs(copy, original as V)) throw missingReturnError(this.name, key);
+      // An assignment that changes nothing cannot be told from a function that means to store undefined.
+      if (fn.length > 0 && copy !== null) warnOfErasedValue(this, key);
     }
     if (typeof value === 'object' && types.isPromise(value))
       throw asyncUpdateError(this.name, value);
@@ -633,25 +646,6 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
     else this.setUntilSync(key, value, deadline);
     return value;
   }
-}
-
-function missingReturnError(map: string, key: unknown): TangoError {
-  const text =
-    'the function passed to update() modified the value but returned nothing: ' +
-    `map=${map}, key=${show(key)}; return the new value`;
-  return new TangoError('ERR_INVALID_ARGUMENT', text);
-}
-
-/** Returns the error for an update function that returned `result`. A later rejection becomes its cause. */
-function asyncUpdateError(map: string, result: Promise<unknown>): TangoError {
-  const text =
-    `the function passed to update() must not be async or return a promise: map=${map}; ` +
-    'await other work before the call, and return the new value directly';
-  const error = new TangoError('ERR_INVALID_ARGUMENT', text);
-  result.catch((cause) => {
-    error.cause = cause;
-  });
-  return error;
 }
 
 /** The properties and methods of a map's log that adapters need. */

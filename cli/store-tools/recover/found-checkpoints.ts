@@ -68,7 +68,7 @@ function unverifiedCheckpointIn(
   try {
     found = checkpointIn(log, entry, false);
   } catch (error) {
-    // A section that is no object causes a TypeError.
+    // A section that is not an object causes a TypeError.
     if (error instanceof TypeError) return undefined;
     if (!(error instanceof TangoError) || error.code === 'ERR_DISK_FAILED') throw error;
   }

@@ -53,7 +53,7 @@ export function remainsOf(log: Parts, section: Section): StateRemains | undefine
   return { bytes, verified: merged(verified), form, aroundEnd };
 }
 
-/** Returns undefined if `decode` finds that its bytes are no valid data. */
+/** Returns undefined if `decode` finds that its bytes are not valid. */
 export function unlessInvalid<T>(decode: () => T): T | undefined {
   try {
     return decode();

@@ -102,7 +102,7 @@ export class TableRows {
     }
   }
 
-  /** Returns the row at `start`, or undefined if the bytes are no row that ends by `limit`. */
+  /** Returns the row at `start`, or undefined if the bytes are not a row that ends by `limit`. */
   #rowAt(start: number, limit: number): Row | undefined {
     const bytes = this.#bytes;
     const shapeNumber = bytes[start] & layout.SHAPES_MAX;

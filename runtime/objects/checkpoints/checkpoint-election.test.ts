@@ -32,6 +32,7 @@ function fixture(): Fixture {
     times: { sessionTimeoutMs: SESSION_MS },
     context: { now: () => state.ms },
     memory: { processes },
+    sessionState: processes.sessionState.bind(processes),
   } as unknown as LogClient;
   const live = (all: ReadonlyMap<number, LivenessReport | undefined>): void =>
     processes.setLiveProcesses(all);

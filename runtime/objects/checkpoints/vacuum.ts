@@ -6,11 +6,13 @@
  * Another thread may have copied a value before its deletion, and append the copy to the new segment. The
  * trim stops such appends (EntryAppends). If there may have been any, a second pass erases them.
  */
+
 import { TangoError } from '../../../common/tango-error.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { FEED_WAIT_MS_MAX, PinKind } from '../../../shared-memory/view-table.ts';
 import { NO_DIGEST } from '../base/object-state.ts';
+import { DUE_OPERATIONS, SESSION_ENDS } from '../base/state-growth.ts';
 import { lastSections } from '../playback/checkpoints-in-log.ts';
 import {
   fillPosition,
@@ -23,7 +25,7 @@ import {
   TimeSlice,
   tryEraseFile,
 } from '../records/log.ts';
-import { type BatchRecord, isRelocation, RecordKind } from '../records/record.ts';
+import { type BatchRecord, isRelocation, type ObjectId, RecordKind } from '../records/record.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import type { Checkpointer } from './checkpointer.ts';
@@ -49,6 +51,9 @@ export interface VacuumResult {
 }
 
 export interface VacuumContext extends CheckpointContext {
+  readonly hosted: CheckpointContext['hosted'] & {
+    typeOf(object: ObjectId): { readonly prototype: object } | undefined;
+  };
   readonly checkpointer: Checkpointer;
   readonly sessions: Pick<Sessions, 'isDead'>;
   /** Returns the time by which entries expire. */
@@ -64,7 +69,7 @@ export function* vacuum(context: VacuumContext, compaction: Compactor): Procedur
   const { client, playback, directory, checkpointer, lowestHold } = context;
   const now = context.now();
   const pass = new VacuumPass(context, compaction);
-  yield* pass.refuseRawEntries(client.tail());
+  yield* pass.rejectRawEntries(client.tail());
   const expiry = new Backoff(client);
   while (!(yield* unlessTrimmed(tryExpire(context, now)))) yield* expiry.pause();
   const deletedBelow = client.tail();
@@ -80,11 +85,18 @@ export function* vacuum(context: VacuumContext, compaction: Compactor): Procedur
 
 /** Deletes what is due at `now` in all objects, open or not. Returns false if some of it remains. */
 function* tryExpire(
-  { client, playback, checkpointer: { companions }, sessions }: VacuumContext,
+  { client, playback, hosted, checkpointer: { companions }, sessions }: VacuumContext,
   now: number,
 ): Procedure<boolean> {
   yield* playback.playTo(client.tail());
-  const companion = yield* companions.open(companions.missing(), playback.position);
+  const mayExpire = (object: ObjectId): boolean => {
+    const prototype = hosted.typeOf(object)?.prototype ?? {};
+    return DUE_OPERATIONS in prototype || SESSION_ENDS in prototype;
+  };
+  const companion = yield* companions.open(
+    companions.missing().filter(mayExpire),
+    playback.position,
+  );
   for (const views of [playback, companion]) {
     yield* expireDue(client, views, now);
     yield* endDeadSessions(client, views, sessions);
@@ -128,7 +140,7 @@ class VacuumPass {
         if (isNeeded && checkpoints++ < CHECKPOINTS_MAX) yield* this.#compaction.writeCheckpoint();
         const before = replaced;
         replaced = yield* replacedTo(client, playback.loader);
-        yield* this.refuseRawEntries(replaced);
+        yield* this.rejectRawEntries(replaced);
         // Search BEFORE the trim: a trimmed entry cannot be read, but may stay in the new segment.
         yield* searchForCopies();
         if (replaced > before) {
@@ -144,7 +156,7 @@ class VacuumPass {
   }
 
   /** Throws ERR_UNSUPPORTED if an entry from `log.append` is below `end`. No checkpoint would preserve it. */
-  *refuseRawEntries(end: Position): Procedure<void> {
+  *rejectRawEntries(end: Position): Procedure<void> {
     const { client } = this.#context;
     const lookup = new PositionReader(client);
     const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);

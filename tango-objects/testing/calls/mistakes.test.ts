@@ -1,9 +1,11 @@
 /** What an application sees when it prints an object, or forgets to return the result of an update. */
+
 import { inspect } from 'node:util';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
+import { warningsOf } from '../support/warnings.ts';
 
 const logs = new OpenedLogs({ compaction: false });
 const test = logs.suite('mistakes and debugging');
@@ -43,9 +45,28 @@ test('update() rejects a function that modifies its copy and returns nothing', a
     assert.is(await codeOf(() => map.update(1, forget)), 'ERR_INVALID_ARGUMENT', map.name);
     assert.is(await codeOf(() => map.updateSync(1, forget)), 'ERR_INVALID_ARGUMENT', map.name);
     assert.equal(map.get(1), { tags: [] });
-    await map.update(1, () => undefined);
+    const warnings = await warningsOf('TANGO_UPDATE_UNDEFINED', () =>
+      map.update(1, (_user) => undefined),
+    );
+    assert.is(warnings.length, 1);
     assert.not(map.get(1), 'a function that leaves its copy alone may store undefined');
   }
+});
+
+test('update() notices a change of private fields through the codec', async () => {
+  class Tally {
+    #count = 0;
+    add(amount: number): number {
+      return (this.#count += amount);
+    }
+  }
+  const codec = { encode: (tally: Tally) => Buffer.of(tally.add(0)), decode: () => new Tally() };
+  const map = await (await logs.open()).map('tallies', { codec });
+  await map.set(1, new Tally());
+  assert.is(
+    await codeOf(() => map.update(1, (tally) => void tally?.add(1) as never)),
+    'ERR_INVALID_ARGUMENT',
+  );
 });
 
 test('every type of object prints its contents', async () => {

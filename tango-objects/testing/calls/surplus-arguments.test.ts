@@ -27,7 +27,8 @@ const each = (names: string, ...args: unknown[]): Methods =>
   Object.fromEntries(names.split(' ').map((name) => [name, args]));
 
 const MAP: Methods = {
-  ...each('entries keys values clear'),
+  ...each('entries keys values'),
+  clear: [undefined],
   ...each('get has versionOf expiresAt delete', 'a'),
   ...each('range count', { index: 'all' }),
   ...each('set setIfAbsent', 'a', 1, {}),
@@ -165,7 +166,12 @@ test('a call that applies to all elements rejects a range', async () => {
   const tail = await tango.sync();
   for (const [object, names] of rows) {
     for (const name of names.split(' ')) {
-      for (const range of [{ prefix: 'a' }, { gte: 1, other: 1 }, { limit: 1, reverse: true }])
+      for (const range of [
+        { prefix: 'a' },
+        { start: 'a', end: 'b' },
+        { gte: 1, other: 1 },
+        { limit: 1, reverse: true },
+      ])
         assert.is(await codeOf(() => Reflect.get(object, name).call(object, range)), INVALID, name);
     }
   }
@@ -178,7 +184,8 @@ test('a built-in value counts as empty options, unless that would lose data', as
   await sorted.set('a', 1, new Date() as never);
   await tango.object(TangoSet, 'set', { unknown: 1 });
   for (const range of ['a', ['a'], /a/, new Date(), { prefx: 'a' }] as never[])
-    assert.is(await codeOf(() => sorted.clear(range)), INVALID);
+    for (const map of [sorted, await tango.map('map')])
+      assert.is(await codeOf(() => map.clear(range)), INVALID);
   assert.is(sorted.size, 1);
   assert.is(await codeOf(() => open(new URL('file:///data') as never)), INVALID);
 });
