@@ -53,8 +53,10 @@ export function openLight<T extends Tango>(
   Type: new (parts: TangoParts) => T,
   options: OpenOptions,
 ): Promise<T> {
-  const isLight = !IS_LONG && options.link !== 'mailbox';
-  return isLight ? openInThread(Type, options) : openAs(Type, options);
+  // On a busy machine, a client may hold a token for longer than the default. Its position would then be
+  // filled, but tests expect consecutive positions.
+  if (options.link === 'mailbox') return openAs(Type, { holeFillMs: 2000, ...options });
+  return IS_LONG ? openAs(Type, options) : openInThread(Type, options);
 }
 
 /**

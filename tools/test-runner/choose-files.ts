@@ -57,8 +57,11 @@ const LONGEST_FIRST = [
 ];
 
 /** Matches the source of a test that measures its process or changes it permanently. */
-const NEEDS_OWN_PROCESS =
-  /heapBytes|(?:memory|cpu)Usage|\/proc\/self|node:(?:inspector|test)|fake-timers|^process\.|process\.on\(/m;
+const NEEDS_OWN_PROCESS = new RegExp(
+  'heapBytes|GCProfiler|(?:memory|cpu)Usage|/proc/self|node:(?:inspector|test)|' +
+    String.raw`fake-timers|^process\.|process\.on\(`,
+  'm',
+);
 /** Matches the source of a test that changes the table threshold of its process. */
 const LOWERS_THRESHOLD = /setTableThreshold/;
 
