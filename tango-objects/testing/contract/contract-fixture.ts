@@ -31,8 +31,10 @@ export class ContractFixture {
   static async open(place: OpenOptions = {}): Promise<ContractFixture> {
     const logs = new OpenedLogs();
     const options = { ...place, logBytes: LOG_BYTES, compaction: false };
-    const tango = await logs.open({ ...options, link: 'direct' });
     const link = LINKS.at(-1);
+    // A blocking call on the mailbox link needs actors that run on other threads.
+    const open = link === 'mailbox' ? 'openWithThreads' : 'open';
+    const tango = await logs[open]({ ...options, link: 'direct' });
     // A second owner of a shared directory shares only the files with the first, as another process would.
     const other = place.processes
       ? await logs.open({ ...options, link })
