@@ -2,6 +2,7 @@
 
 import { TangoError, withCaller } from '../../common/tango-error.ts';
 import type { ThreadTable } from '../../shared-memory/thread-table.ts';
+import type { Completion } from './deferred.ts';
 import { publish } from './events.ts';
 import { memoryError } from './memory-error.ts';
 
@@ -16,6 +17,8 @@ type Threads = Pick<ThreadTable, 'closed' | 'notice'>;
 const reportCallbacks = new WeakMap<TangoError, () => void>();
 
 export class OpenState {
+  /** The number of errors that inOrder() has not delivered yet. */
+  #delayedErrors = 0;
   readonly #threads: Threads;
   #isClosedHere = false;
   #hasOwnerEnded = false;
@@ -94,6 +97,22 @@ export class OpenState {
   }
 
   /**
+   * Returns a completion that settles a promise through `resolve`. Such promises settle in the order of their
+   * completions: while failed() delays an error, the results after it are delayed as much.
+   */
+  inOrder<T>(resolve: (value: T | Promise<T>) => void): Completion<T> {
+    return {
+      done: (value) => resolve(this.#delayedErrors === 0 ? value : delayed(value)),
+      failed: (error) => {
+        const rejection = this.failed(error);
+        this.#delayedErrors++;
+        rejection.catch(() => this.#delayedErrors--);
+        resolve(rejection);
+      },
+    };
+  }
+
+  /**
    * Returns the error that the application gets for `error`, with the stack of its call. withCaller()
    * explains `entryPoint`.
    */
@@ -124,4 +143,11 @@ export function isClosing(error: unknown): boolean {
 
 export function closedError(): TangoError {
   return new TangoError('ERR_CLOSED', CLOSED);
+}
+
+/** Resolves after as many microtasks as OpenState.failed() takes to reject. */
+async function delayed<T>(value: T): Promise<T> {
+  await undefined;
+  await undefined;
+  return value;
 }

@@ -3,6 +3,7 @@
 import { checkInteger } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredNumber } from '../../common/unknown-format.ts';
+import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
 import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
@@ -23,6 +24,8 @@ import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
  */
 export class TangoCounter extends ReplicatedObject<number> {
   static readonly typeName: string = 'counter';
+  /** @internal */
+  static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Change feeds report an operation as the number that was added. */
   static describe(operation: unknown): unknown {

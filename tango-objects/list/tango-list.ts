@@ -5,6 +5,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { ANY_LENGTH, OperationTable } from '../../runtime/objects/base/operation-table.ts';
+import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
   ALWAYS_ALLOWED,
@@ -88,6 +89,8 @@ class OutOfBounds {
  */
 export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'list';
+  /** @internal */
+  static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): ListChange {

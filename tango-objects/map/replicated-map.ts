@@ -11,6 +11,7 @@ import { checkFunction, invalid } from '../../common/arguments.ts';
 import type { Durability } from '../../runtime/log/durability.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
+import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { isDeepEqual } from '../base/same-value.ts';
@@ -129,7 +130,11 @@ export abstract class ReplicatedMap<K, V, I extends string = string> extends Map
   versionOf(key: K): number | undefined {
     const normalized = this.keyOf(key);
     this.ready(normalized);
-    return this.expiry?.expireIfDue(normalized) ? undefined : this.stored.version(normalized);
+    if (this.expiry?.expireIfDue(normalized)) return undefined;
+    const version = this.stored.version(normalized);
+    if (version === SPECULATIVE_POSITION)
+      this.#binding.time?.body?.sawUncommittedVersion(this.#binding.id);
+    return version;
   }
 
   /**

@@ -1,5 +1,7 @@
 /** A hash map with conflict detection per key (Tango, section 3). */
+
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
+import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 
@@ -29,6 +31,8 @@ export class TangoMap<K = unknown, V = unknown, I extends string = string> exten
   I
 > {
   static readonly typeName: string = 'map';
+  /** @internal */
+  static readonly [HIDES_POSITIONS]?: true = true;
 
   /** @internal Use `tango.map`. */
   constructor(binding: ObjectBinding) {

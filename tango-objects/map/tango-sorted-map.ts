@@ -4,6 +4,7 @@ import { checkNotBuiltIn, invalid } from '../../common/arguments.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
+import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
 import { DUE_OPERATIONS, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
 import { checkNoRange } from '../base/unsupported-range.ts';
@@ -68,6 +69,8 @@ export class TangoSortedMap<
   I extends string = string,
 > extends ReplicatedMap<K, V, I> {
   static readonly typeName: string = 'sorted-map';
+  /** @internal */
+  static readonly [HIDES_POSITIONS]?: true = true;
   readonly #time: ObjectBinding['time'];
 
   /** @internal Use `tango.sortedMap`. */

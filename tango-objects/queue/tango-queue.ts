@@ -6,6 +6,7 @@ import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { ANY_LENGTH, OperationTable } from '../../runtime/objects/base/operation-table.ts';
+import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
   ALWAYS_ALLOWED,
@@ -70,6 +71,8 @@ type Shifted<T> = Stored<T> | typeof EMPTY;
  */
 export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'queue';
+  /** @internal */
+  static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): unknown {

@@ -1,6 +1,7 @@
 /** A register, which holds a single value (Tango, section 3, figure 3). */
 
 import { unknownFormat } from '../../common/unknown-format.ts';
+import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
 import { GROWTH_OF, overwriteGrowth } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
@@ -20,6 +21,8 @@ type Operation<T> = readonly [value: T] | readonly [value: T, expected: T | unde
  */
 export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   static readonly typeName: string = 'register';
+  /** @internal */
+  static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): RegisterChange {

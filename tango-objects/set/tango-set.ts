@@ -3,6 +3,7 @@
 import { checkFunction } from '../../common/arguments.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
+import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
   ALWAYS_ALLOWED,
@@ -47,6 +48,8 @@ type Operation<T> = readonly [typeof ADD | typeof DELETE, value: T] | readonly [
  */
 export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'set';
+  /** @internal */
+  static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Converts a stored operation into the form that change feeds report. */
   static describe(operation: unknown): SetChange {

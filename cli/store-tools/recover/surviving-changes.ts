@@ -12,6 +12,7 @@ import type { LogReference } from '../../../runtime/objects/records/log-referenc
 import {
   type BatchRecord,
   type Commit,
+  isLinked,
   isOfCheckpoint,
   isRelocation,
   type ObjectId,
@@ -50,6 +51,8 @@ export class SurvivingChanges {
   readonly #committed = new LastChanges();
   readonly #doubtful = new LastChanges();
   #lastMark = -1;
+  /** The verdicts of the linked commits that follow the current record, in order. */
+  #linkedVerdicts: Verdict[] = [];
 
   /** Adds the changes that are in doubt or have lost a part to `losses`. */
   constructor(log: SurvivingLog, checkpoints: readonly FoundCheckpoint[], losses: StreamLosses) {
@@ -105,15 +108,40 @@ export class SurvivingChanges {
     for (const { object } of updates) {
       if (!this.firstChanges.has(object)) this.firstChanges.set(object, position);
     }
-    const isConditional = record.kind === RecordKind.COMMIT && record.reads.length > 0;
-    const verdict = isConditional ? this.#judge(record as Commit, position, index) : 'committed';
+    // Judge all linked commits BEFORE recording their changes, because they do not conflict with each other.
+    if (this.#linkedVerdicts.length === 0)
+      this.#linkedVerdicts = this.#judgeLinked(record, records, position, index);
+    const verdict = this.#linkedVerdicts.shift();
     if (verdict === 'committed') this.#committed.add(updates, position);
     if (verdict !== 'in doubt') return verdict === 'committed';
     this.#doubtful.add(updates, position);
-    this.inDoubt.push(position);
+    if (updates.length > 0) this.inDoubt.push(position);
     this.unrepeatableEnd = position + 1;
     for (const stream of streamsOf(record)) this.#losses.add(stream, position, false);
     return false;
+  }
+
+  /** Returns the verdicts of `first`, which is record `index`, and of the commits that are linked to it. */
+  #judgeLinked(
+    first: BatchRecord,
+    records: readonly BatchRecord[],
+    position: number,
+    index: number,
+  ): Verdict[] {
+    const verdicts: Verdict[] = [];
+    let verdict: Verdict = 'committed';
+    for (
+      let record = first;
+      record === first || (record && isLinked(record));
+      record = records[++index]
+    ) {
+      if (verdict !== 'aborted' && record.kind === RecordKind.COMMIT && record.reads.length > 0) {
+        const own = this.#judge(record, position, index);
+        if (own !== 'committed') verdict = own;
+      }
+      verdicts.push(verdict);
+    }
+    return verdicts;
   }
 
   #judge({ snapshot, reads }: Commit, position: number, index: number): Verdict {

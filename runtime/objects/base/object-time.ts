@@ -23,6 +23,8 @@ export interface RunningTransaction {
   atEnd(task: () => void): void;
   /** Makes housekeeping changes, which do not affect whether the transaction waits for the disk. */
   unasked(changes: () => void): void;
+  /** Reports that the function has read the version of a change that has no position yet. */
+  sawUncommittedVersion(object: ObjectId): void;
 }
 
 export interface ObjectTime {

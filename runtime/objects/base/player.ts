@@ -17,6 +17,12 @@ export interface ApplyContext extends LogReference {}
 
 /** The view of one object. apply() and restore() never throw: the object records its own failures. */
 export interface Player {
+  /**
+   * Whether readers cannot tell a speculative change from a committed one, and undo scopes can be nested.
+   * A transaction may then read the uncommitted changes of earlier ones. A class declares this with the
+   * static property HIDES_POSITIONS, which its subclasses do not inherit.
+   */
+  readonly hidesPositions?: boolean;
   /** The incarnation of the thread whose change was played last. Undefined after a checkpoint is loaded. */
   writer?: number | undefined;
   apply(update: Update, at: ApplyContext): unknown;
@@ -64,3 +70,6 @@ export interface Player {
   /** Returns each session that owns data, with the operation that ends it once its thread is dead. */
   sessionEnds?(): [session: number, operation: unknown][];
 }
+
+/** See Player.hidesPositions. */
+export const HIDES_POSITIONS = Symbol();

@@ -36,7 +36,7 @@ import {
   ViewVersion,
 } from './object-version.ts';
 import { resultOf } from './playback-listener.ts';
-import type { ApplyContext } from './player.ts';
+import { type ApplyContext, HIDES_POSITIONS } from './player.ts';
 import {
   canEstimateGrowth,
   DUE_OPERATIONS,
@@ -121,6 +121,7 @@ export abstract class ReplicatedObject<Operation = unknown> {
         this.#failure = error;
       },
       id: binding.id,
+      hidesPositions: Object.hasOwn(new.target, HIDES_POSITIONS),
       begin: () => this.#begin(),
       make: (update) => this.#applyEncoded(update, new SpeculativeContext(update), true),
       hasEffect: this.#hasEffect,

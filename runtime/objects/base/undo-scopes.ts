@@ -10,7 +10,7 @@
 import { SPECULATIVE_POSITION } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import { decodeValue } from '../values/value-codec.ts';
-import type { ApplyContext } from './player.ts';
+import type { ApplyContext, Player } from './player.ts';
 
 /** An encoded operation. */
 export type EncodedOperation = Pick<Update, 'bytes' | 'start' | 'end' | 'operation'>;
@@ -32,7 +32,7 @@ export function nestable(undo: Undo, keep: () => void = () => {}): Undo {
 }
 
 /** The interface through which a transaction changes an object. */
-export interface SpeculativePlayer {
+export interface SpeculativePlayer extends Pick<Player, 'hidesPositions'> {
   readonly id: ObjectId;
   /** Opens an undo scope. The returned function never throws. */
   begin(): Undo;

@@ -65,7 +65,8 @@ export class Attempt<T> implements ChangeCompletion {
    * (protocol.md#commit). For the gain, see `tangolog bench plain-loops`, row "transaction".
    */
   changeAtSnapshot({ kind, snapshot, updates }: Commit, generation: number): Change {
-    const record = updates.length === 1 ? updates[0] : { kind, snapshot, reads: [], updates };
+    const record =
+      updates.length === 1 ? updates[0] : { kind, snapshot, reads: [], updates, isLinked: false };
     const bytes = recordBytes(record);
     return { record, bytes, asksOutcome: false, completion: this, index: 0, generation };
   }

@@ -1,7 +1,7 @@
 /** The queue of changes that wait to be sent. It packs them, in order, into batches of one entry each. */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
 import type { RecordOutcome } from '../base/playback-listener.ts';
-import { Queue, type StreamId } from '../records/log.ts';
+import { type Position, Queue, type StreamId } from '../records/log.ts';
 import {
   BATCH_HEADER_BYTES,
   BATCH_RECORDS_MAX,
@@ -15,7 +15,8 @@ export type Outcome = RecordOutcome | undefined;
 
 /** Receives the outcome of a change. Several changes may share a completion, so it gets their `index`. */
 export interface ChangeCompletion {
-  done(outcome: Outcome, index?: number): void;
+  /** @param position The position of the entry. It is given at least if the change has asked for its outcome. */
+  done(outcome: Outcome, index?: number, position?: Position): void;
   failed(error: unknown, index?: number): void;
 }
 
@@ -44,6 +45,8 @@ export interface ChangeBatch {
   bytes: number;
   /** Whether the batch is a single change that does not fit in an entry, and is appended in parts. */
   readonly isLarge: boolean;
+  /** Whether no further change may be added. */
+  isClosed: boolean;
   /** The lowest session generation of any of the changes. */
   generation: number;
 }
@@ -89,6 +92,7 @@ export class ChangeQueue extends Queue<ChangeBatch> {
       asksOutcome,
       bytes,
       isLarge,
+      isClosed: isLarge,
       generation,
     };
   }
@@ -96,7 +100,7 @@ export class ChangeQueue extends Queue<ChangeBatch> {
   #tryPack(batch: ChangeBatch, change: Change): boolean {
     const { changes, streams } = batch;
     const { record, bytes } = change;
-    if (batch.isLarge || batch.bytes + bytes > this.#entryBytesMax) return false;
+    if (batch.isClosed || batch.bytes + bytes > this.#entryBytesMax) return false;
     if (changes.length === BATCH_RECORDS_MAX) return false;
     // A change usually belongs to the same stream as the previous change.
     if (record.kind !== RecordKind.UPDATE || record.object !== streams[streams.length - 1]) {

@@ -8,6 +8,8 @@
  *   ───┬───┬───┬───┬───┬───┬───┬──┬───▶ log      checked: the entries in [snapshot, commit), and
  *      │ a │   │ b │   │   │ c │  │              the records before it in its own entry
  *
+ * A linked commit is not compared with the records of its own entry, but aborts if the record before it does.
+ *
  * The verdict follows from the log alone. Every thread reaches the same verdict, whatever objects it hosts,
  * without asking other threads. Unlike in the Tango paper, no thread appends the verdict to the log. Usually
  * the entries in between were just played, or belong to streams that the commit did not read (grant-ring.ts).
@@ -25,7 +27,7 @@ import type { EntryLoader } from '../records/entry-loader.ts';
 import { reassembleRecords } from '../records/large-record.ts';
 import type { LogClient, Position, Procedure } from '../records/log.ts';
 import { ReadSet } from '../records/read-set.ts';
-import { type BatchRecord, type Commit, RecordKind } from '../records/record.ts';
+import { type BatchRecord, type Commit, isLinked, RecordKind } from '../records/record.ts';
 import {
   type Aborted,
   EMPTY_ENTRY,
@@ -50,8 +52,11 @@ class PendingEntry {
   next: Position = 0;
   /** Whether a conflict with that record has been found. */
   hasConflict = false;
+  /** False for the entry of wouldCommit(), whose position belongs to another entry. */
+  readonly isInLog: boolean;
 
-  constructor(position: Position, records: Records) {
+  constructor(position: Position, records: Records, isInLog = true) {
+    this.isInLog = isInLog;
     this.position = position;
     this.records = records;
   }
@@ -109,8 +114,11 @@ export class Judge {
     for (let index = 0; index < records.length; index++) {
       const record = records[index];
       if (record.kind === RecordKind.LARGE) return undefined;
+      if (aborted !== undefined && inheritAbort(records, index, aborted)) continue;
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
-      const isValid = this.#tryCompare(position, records, index, aborted ?? NONE_ABORTED);
+      const isValid =
+        this.#tryCompare(position, records, index, aborted ?? NONE_ABORTED) ??
+        this.#client.memory.verdicts.get(position, index);
       if (isValid === undefined) return undefined;
       isCompared ||= record.snapshot < position;
       if (!isValid) aborted = (aborted ?? new Set()).add(index);
@@ -127,9 +135,19 @@ export class Judge {
    * reassemble(): a record that is still in parts aborts (large-record.ts). Throws ERR_TRIMMED if needed
    * entries are trimmed.
    */
-  *decide(position: Position, records: Records): Procedure<Aborted> {
+  decide(position: Position, records: Records): Procedure<Aborted> {
+    return this.#decide(new PendingEntry(position, records));
+  }
+
+  /** Returns the verdict that `commit` would get at `position`, which playback must have reached. */
+  *wouldCommit(commit: Commit, position: Position): Procedure<boolean> {
+    const verdict = this.#tryCompare(position, [commit], 0, NONE_ABORTED);
+    return verdict ?? (yield* this.#decide(new PendingEntry(position, [commit], false))).size === 0;
+  }
+
+  *#decide(entry: PendingEntry): Procedure<Aborted> {
     const found = new Map<Position, JudgedEntry>();
-    const pendingEntries = [new PendingEntry(position, records)];
+    const pendingEntries = [entry];
     for (let top = pendingEntries.at(-1); top !== undefined; top = pendingEntries.at(-1)) {
       const dependency = yield* this.#proceed(top, found);
       if (dependency !== undefined) {
@@ -138,9 +156,10 @@ export class Judge {
       }
       pendingEntries.pop();
       found.set(top.position, { records: top.records, aborted: top.aborted, bytes: 0 });
-      this.#client.memory.verdicts.put(top.position, verdictsOf(top.records, top.aborted));
+      if (top.isInLog)
+        this.#client.memory.verdicts.put(top.position, verdictsOf(top.records, top.aborted));
     }
-    return found.get(position)?.aborted ?? NONE_ABORTED;
+    return entry.aborted;
   }
 
   /**
@@ -168,13 +187,12 @@ export class Judge {
     const commit = records[index] as Commit;
     if (this.#isOutOfBounds(commit, position)) return false;
     const reads = new ReadSet(commit.reads);
-    if (conflictsWithAny(reads, records, index, aborted)) return false;
+    if (!commit.isLinked && conflictsWithAny(reads, records, index, aborted)) return false;
     for (let at = commit.snapshot; at < position; at++) {
       const entry = this.recent.get(at);
       if (entry === undefined) {
-        const { sequencer, verdicts } = this.#client.memory;
-        const next = sequencer.nextCandidate(reads, at, position);
-        if (next === at) return verdicts.get(position, index);
+        const next = this.#client.memory.sequencer.nextCandidate(reads, at, position);
+        if (next === at) return undefined;
         at = next - 1;
       } else if (conflictsWithAny(reads, entry.records, entry.records.length, entry.aborted))
         return false;
@@ -193,15 +211,17 @@ export class Judge {
     for (; pending.index < records.length; pending.index++) {
       const record = records[pending.index];
       if (record.kind === RecordKind.LARGE) aborted.add(pending.index);
+      if (inheritAbort(records, pending.index, aborted)) continue;
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
       if (pending.reads === undefined) {
-        const known = this.#knownVerdict(position, pending.index);
+        const known = pending.isInLog ? this.#knownVerdict(position, pending.index) : undefined;
         const isDecided = known !== undefined || this.#isOutOfBounds(record, position);
         if (isDecided && !known) aborted.add(pending.index);
         if (isDecided) continue;
         pending.reads = new ReadSet(record.reads);
         pending.next = record.snapshot;
-        pending.hasConflict = conflictsWithAny(pending.reads, records, pending.index, aborted);
+        pending.hasConflict =
+          !record.isLinked && conflictsWithAny(pending.reads, records, pending.index, aborted);
       }
       for (; !pending.hasConflict && pending.next < position; pending.next++) {
         pending.next = this.#client.memory.sequencer.nextCandidate(
@@ -240,6 +260,7 @@ export class Judge {
     const aborted = new Set<number>();
     for (const [index, record] of records.entries()) {
       if (record.kind === RecordKind.LARGE) aborted.add(index);
+      if (inheritAbort(records, index, aborted)) continue;
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
       const isCommitted = this.#knownVerdict(position, index);
       if (isCommitted === undefined) return new PendingEntry(position, records);
@@ -252,6 +273,13 @@ export class Judge {
     const known = this.#checkpoints.verdictOf(position, index);
     return known ?? this.#client.memory.verdicts.get(position, index);
   }
+}
+
+/** Adds record `index` to `aborted` if it is linked to a record that has aborted. Returns whether it is. */
+function inheritAbort(records: Records, index: number, aborted: Set<number>): boolean {
+  const aborts = isLinked(records[index]) && aborted.has(index - 1);
+  if (aborts) aborted.add(index);
+  return aborts;
 }
 
 /** Whether any of the first `end` records, other than the aborted ones, changes something in `reads`. */

@@ -42,7 +42,7 @@ export function skipRecord(from: RecordReader): void {
 export function skipToUpdates(from: RecordReader): number {
   const kind = from.byte();
   if (kind === RecordKind.UPDATE) return 1;
-  if (kind !== RecordKind.COMMIT) {
+  if (kind !== RecordKind.COMMIT && kind !== RecordKind.LINKED) {
     readRecord(from, kind);
     return 0;
   }

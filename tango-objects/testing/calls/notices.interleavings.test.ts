@@ -47,6 +47,7 @@ const EMPTY = {
   asksOutcome: false,
   bytes: 0,
   isLarge: false,
+  isClosed: false,
   generation: 0,
 };
 
