@@ -50,19 +50,19 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a whole-object read does not conflict with a change to a key',
     file: READ_SET,
-    edits: [['read.has(undefined) || keys.length', 'keys.length']],
+    edits: [['|| key === undefined ||', '||']],
     seenBy: [COMMITS, 'the whole object was read'],
   },
   {
     what: 'a key read does not conflict with a whole-object change',
     file: READ_SET,
-    edits: [['|| keys.length === 0 ||', '||']],
+    edits: [['if (keys.length === 0 ||', 'if (']],
     seenBy: [COMMITS, 'the whole object is changed'],
   },
   {
     what: 'a read of a key conflicts with any key',
     file: READ_SET,
-    edits: [['keys.some((key) => read.has(key))', 'true']],
+    edits: [['keys.includes(key)', 'true']],
     seenBy: [COMMITS, 'one of many keys'],
   },
   {
