@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { isLinked } from '../../runtime/objects/records/record.ts';
 import { FORMAT } from '../../runtime/store/store-shape.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { TangoRegister } from '../../tango-objects/register/tango-register.ts';
@@ -16,6 +17,9 @@ import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';
 import { inspectStore } from './inspect-store.ts';
+import { StreamLosses } from './recover/stream-losses.ts';
+import { SurvivingChanges } from './recover/surviving-changes.ts';
+import { logOf } from './recover/testing/damaged-stores.ts';
 import { verifyStore } from './verify-store.ts';
 
 const FOLDER = join(findRoot(dirname(fileURLToPath(import.meta.url))), 'cli/store-tools/formats');
@@ -87,5 +91,15 @@ for (let format = 1; format <= FORMAT; format++) {
     assert.is(await exported(copy), lines);
   });
 }
+
+formats('recovery applies the same linked records of format 4 as playback', () => {
+  const log = logOf(gunzipSync(readFileSync(join(FOLDER, 'format-4.log.gz'))));
+  const changes = new SurvivingChanges(log, [], new StreamLosses(log, [], false));
+  const rounds = [...log.entries()].filter(({ records }) => records.some(isLinked));
+  const applied = rounds.map((entry) => {
+    return `${Array.from(changes.of(entry), ({ at }) => at.index)} of ${entry.records.length}`;
+  });
+  assert.equal(applied, ['0,2 of 6', '0,1 of 2', '0,2 of 6', '0,1 of 2']);
+});
 
 formats.run();

@@ -1,6 +1,7 @@
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { OpenOptions } from '../options/open-options.ts';
+import { FORMAT } from './etcd/log-keys.ts';
 import { joinLog } from './join-log.ts';
 import { EtcdAdmin } from './testing/etcd-admin.ts';
 import { EtcdCluster, etcdSuite } from './testing/etcd-cluster.ts';
@@ -39,7 +40,7 @@ test('a new log stores its sizes, including the defaults', async () => {
   assert.equal(await sizesWith('new', { backpointers: 8 }), { ...DEFAULT_SIZES, backpointers: 8 });
   const meta = JSON.parse(await admin.value('new/meta'));
   assert.equal(meta, {
-    format: 3,
+    format: FORMAT,
     ...SIZES,
     logBytes: OLD_DEFAULT,
     hasLimit: false,

@@ -39,6 +39,7 @@ import { TimeSlice } from '../log/time-slices.ts';
 import { applyRequestedTrim, noteStoredTrim } from '../log/trims.ts';
 import { BATCH_HEADER_BYTES } from '../store/batch.ts';
 import { BatchCursor } from '../store/batch-cursor.ts';
+import { earlierVersionError } from '../store/directory-holder.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { StoreReplaced } from '../store/segment-writer.ts';
 import { FileLock } from './file-lock.ts';
@@ -107,13 +108,14 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
 
   /**
    * Writes the joining batch if it is missing, and then returns trySync(). Needs the write lock. Throws
-   * ERR_DISK_FULL while the disk is full.
+   * ERR_DISK_FULL while the disk is full, and ERR_LOCKED while an earlier version writes to the store.
    */
   tryRecordProcess(): boolean {
     if (!this.isUnrecorded) return true;
     const { memory, context } = this.#client;
     const [writeLock, now] = [this.#access, () => context.now()];
-    this.#write(() => StoreMember.recordLate({ store: writeLock.store, memory, writeLock, now }));
+    const parts = { store: writeLock.store, memory, writeLock, now };
+    if (!this.#write(() => StoreMember.recordLate(parts))) throw earlierVersionError();
     return this.trySync();
   }
 
@@ -347,10 +349,10 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
   }
 
   /** Calls `write`, and converts its errors. */
-  #write(write: () => void): void {
+  #write<T>(write: () => T): T {
     this.#checkFollowed();
     try {
-      write();
+      return write();
     } catch (error) {
       throw this.failure(error, 'nothing was changed');
     }

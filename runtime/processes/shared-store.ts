@@ -23,7 +23,7 @@ import { DEFAULT_TIMES } from '../log/client-options.ts';
 import { isDiskFullError } from '../log/disk-error.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import type { FoundBatch } from '../store/batch.ts';
-import { busyError } from '../store/directory-holder.ts';
+import { busyError, earlierVersionError } from '../store/directory-holder.ts';
 import { DiskStore, type Recovered } from '../store/disk-store.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { checkNotMoved } from '../store/moved-store.ts';
@@ -37,7 +37,12 @@ import { blockedError } from './file-lock.ts';
 import { canMapPages, createPage, type MappedPage, openPage } from './page-mapping.ts';
 import { openWatchAccess, ProcessWatch, recordOf } from './process-watch.ts';
 import { type OpenWriteLock, openWriteLock, type SharedStoreLocation } from './store-access.ts';
-import { nextProcessNumber, StoreMember, setProcessNumber } from './store-member.ts';
+import {
+  hasEarlierWriters,
+  nextProcessNumber,
+  StoreMember,
+  setProcessNumber,
+} from './store-member.ts';
 
 /** How long close() waits for the write lock. Without the lock, it only flushes the file. */
 const CLOSE_LOCK_MS = 200;
@@ -238,6 +243,9 @@ export class SharedStore {
    * repeated. It needs the write lock, so that no segment above the record's trim mark is reused later.
    */
   #enter(options: LogOptions, last: FoundBatch): number | undefined {
+    assert(this.#writeLock !== undefined, 'the write lock is open');
+    if (hasEarlierWriters(this.#store, this.#writeLock))
+      throw earlierVersionError(this.#directory.path);
     if (!this.#tryEnter(options, last)) return undefined;
     const location = this.#registered();
     // Check AFTER entering: a migration forbids joining, and THEN lists the processes.

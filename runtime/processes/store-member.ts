@@ -21,7 +21,7 @@ import { copiesIn, segmentsFrom, withoutOriginals } from '../store/segment-list.
 import { segmentOffset } from '../store/segments.ts';
 import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
 import { contentsOf, rewriteUnsynced, type StoreContents } from '../store/store-scanner.ts';
-import { damagedError, upgradeFormat } from '../store/store-shape.ts';
+import { damagedError, FORMAT, readHeader, upgradeFormat } from '../store/store-shape.ts';
 import type { PageLock } from './page-lock.ts';
 import type { WriteAccess } from './store-access.ts';
 import { StoreWriter } from './store-writer.ts';
@@ -59,11 +59,15 @@ export class StoreMember {
     return this.#lock.isExcluded;
   }
 
-  /** Writes the joining batch of an unrecorded process. Needs the write lock. Throws like a write. */
-  static recordLate(parts: MemberParts): void {
+  /**
+   * Writes the joining batch of an unrecorded process. Returns false instead if a process of an earlier
+   * format has been recorded first. Needs the write lock. Throws like a write.
+   */
+  static recordLate(parts: MemberParts): boolean {
     const { store, memory, writeLock } = parts;
     // Check FIRST, so that a change on a full disk fails before it reads a segment.
     checkOverwrites(store.file);
+    if (hasEarlierWriters(store, writeLock)) return false;
     const member = new StoreMember(parts);
     while (!member.cursor.advance(NO_VISITOR));
     member.#rewriteUnsynced();
@@ -73,6 +77,7 @@ export class StoreMember {
     member.sync();
     // Clear this LAST: other threads then grant positions.
     memory.storeProgress?.setUnrecordedProcess(0);
+    return true;
   }
 
   /**
@@ -200,6 +205,14 @@ export class StoreMember {
       lock.unlock();
     }
   }
+}
+
+/**
+ * Returns whether processes of an earlier format write to the store. A process upgrades the store BEFORE it
+ * becomes a writer. Needs the write lock. Throws ERR_UNSUPPORTED if the store has a later format by now.
+ */
+export function hasEarlierWriters({ file }: StoreFile, writeLock: WriteAccess): boolean {
+  return readHeader(file, STORE_NAME).format < FORMAT && writeLock.mayHaveWriters();
 }
 
 /**

@@ -78,10 +78,11 @@ export function frozenOpenerError({ pid }: DirectoryHolder, directory: string): 
   return new TangoError('ERR_TIMEOUT', `${text}: ${details}; resume or kill that process`);
 }
 
-export function earlierVersionError(directory: string): TangoError {
+export function earlierVersionError(directory?: string): TangoError {
   const text = 'an earlier version of tangolog, or another program, has the store open';
   const remedy = 'stop those processes first, because different versions cannot share a store';
-  return new TangoError('ERR_LOCKED', `${text}: directory=${directory}; ${remedy}`);
+  const details = directory === undefined ? '' : `: directory=${directory}`;
+  return new TangoError('ERR_LOCKED', `${text}${details}; ${remedy}`);
 }
 
 export function otherDirectoryError(directory: string): TangoError {

@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { type BatchRecord, RecordKind } from '../../../runtime/objects/records/record.ts';
+import { type Commit, RecordKind } from '../../../runtime/objects/records/record.ts';
 import { updateOf } from '../../../runtime/objects/records/record-writer.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
@@ -175,13 +175,24 @@ inLongRun(kinds)(
   },
 );
 
+const change = (key: string, value: string) => updateOf(FIRST_OBJECT_ID, [key], [value], () => 1);
+
+const commit = (snapshot: number, key: string, value: string): Commit => {
+  const reads = [{ object: FIRST_OBJECT_ID, key }];
+  return { kind: RecordKind.COMMIT, snapshot, reads, updates: [change(`by ${value}`, value)] };
+};
+
+/** Judges the entries, without the entry that contains 'the lost change'. */
+function survivorsOf(entries: Parameters<typeof fileWith>[0]): SurvivingChanges {
+  const file = fileWith(entries);
+  const source = sourceOf(garbled(file, file.indexOf('the lost change')));
+  const { layout } = findShape(source, false);
+  const log = new SurvivingLog(source, layout, findBatches(source, layout, false));
+  return new SurvivingChanges(log, [], new StreamLosses(log, [], false));
+}
+
 kinds('leaves out a transaction that a lost change may have aborted', async () => {
-  const change = (key: string, value: string) => updateOf(FIRST_OBJECT_ID, [key], [value], () => 1);
-  const commit = (snapshot: number, key: string, value: string): BatchRecord => {
-    const reads = [{ object: FIRST_OBJECT_ID, key }];
-    return { kind: RecordKind.COMMIT, snapshot, reads, updates: [change(`by ${value}`, value)] };
-  };
-  const file = fileWith([
+  const changes = survivorsOf([
     change('a', 'first'),
     change('b', 'the lost change'),
     commit(0, 'a', 'aborted by a surviving change'),
@@ -189,15 +200,30 @@ kinds('leaves out a transaction that a lost change may have aborted', async () =
     commit(3, 'by in doubt', 'in doubt through the commit before'),
     commit(3, 'c', 'committed'),
   ]);
-  const source = sourceOf(garbled(file, file.indexOf('the lost change')));
-  const { layout } = findShape(source, false);
-  const log = new SurvivingLog(source, layout, findBatches(source, layout, false));
-  const changes = new SurvivingChanges(log, [], new StreamLosses(log, [], false));
   assert.equal(
     Array.from(changes.all(), ({ at }) => at.position),
     [0, 5],
   );
   assert.equal(changes.inDoubt, [3, 4]);
+});
+
+kinds('a linked commit takes effect only if the record before it certainly does', () => {
+  const round = (...commits: Commit[]) => commits.map((one, i) => ({ ...one, isLinked: i > 0 }));
+  const blind = { ...commit(0, '', 'blind'), reads: [] };
+  const read = (snapshot: number, key: string) => ({ ...commit(snapshot, key, ''), updates: [] });
+  const changes = survivorsOf([
+    change('a', 'first'),
+    round(commit(0, 'b', 'x'), read(0, 'by x'), commit(0, 'by x', 'y'), read(0, 'a'), blind),
+    round(commit(0, 'a', 'aborted'), commit(0, 'b', 'aborted too')),
+    change('b', 'the lost change'),
+    round(blind, commit(3, 'b', 'in doubt'), blind),
+    round(blind, read(3, 'b')),
+    round(commit(3, 'b', 'in doubt'), commit(3, 'by blind', 'aborted'), commit(3, 'c', 'z')),
+    round(commit(4, 'by z', 'committed'), commit(4, 'by in doubt', 'in doubt too')),
+  ]);
+  const applied = Array.from(changes.all(), ({ at }) => `${at.position}:${at.index}`);
+  assert.equal(applied, ['0:0', '1:0', '1:2', '4:0', '5:0', '7:0']);
+  assert.equal(changes.inDoubt, [4, 6, 7]);
 });
 
 inLongRun(kinds)('does not give later names to the objects of lost creations', async () => {

@@ -115,7 +115,7 @@ export class SurvivingChanges {
     if (verdict === 'committed') this.#committed.add(updates, position);
     if (verdict !== 'in doubt') return verdict === 'committed';
     this.#doubtful.add(updates, position);
-    if (updates.length > 0) this.inDoubt.push(position);
+    if (updates.length > 0 && this.inDoubt.at(-1) !== position) this.inDoubt.push(position);
     this.unrepeatableEnd = position + 1;
     for (const stream of streamsOf(record)) this.#losses.add(stream, position, false);
     return false;

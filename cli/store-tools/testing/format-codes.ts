@@ -148,7 +148,14 @@ etcd begin fields: revision position batches format
 jobs operation 27: 5
 `;
 
+const FORMAT_4 = `
+record kinds: 1 2 3 4 5 6 7
+`;
+
 /** The rows of each format, starting with format 1. */
-export const FORMAT_CODES: readonly (readonly string[])[] = [FORMAT_1, FORMAT_2, FORMAT_3].map(
-  (rows) => rows.trim().split('\n'),
-);
+export const FORMAT_CODES: readonly (readonly string[])[] = [
+  FORMAT_1,
+  FORMAT_2,
+  FORMAT_3,
+  FORMAT_4,
+].map((rows) => rows.trim().split('\n'));

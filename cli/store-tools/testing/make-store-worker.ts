@@ -9,8 +9,9 @@
  */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { TimeSlice } from '../../../runtime/log/time-slices.ts';
 import { TangoRegister } from '../../../tango-objects/register/tango-register.ts';
-import { open, type Tango } from '../../../tango-objects/tango.ts';
+import { attach, open, type Tango } from '../../../tango-objects/tango.ts';
 
 const SIZES = { logBytes: 2 ** 18, entryBytesMax: 4096, storageUnits: 1, replicas: 1 };
 
@@ -119,6 +120,29 @@ async function sinceFormat3(tango: Tango, key: string): Promise<void> {
   await jobs.runNow('extra run');
 }
 
+/**
+ * Writes the linked records of format 4: committed, aborted, sent again, and without changes. Like
+ * sinceFormat2(), it runs before and after the checkpoint.
+ */
+async function sinceFormat4(tango: Tango, key: string): Promise<void> {
+  const client = await attach(tango.handle, { link: 'mailbox' });
+  const name = `linked in the ${key}`;
+  const map = await client.map<string, number>(name, { values: 'log' });
+  const foreign = await tango.map<string, number>(name, { values: 'log' });
+  const increment = (counted: string) => () => map.updateSync(counted, (n = 0) => n + 1);
+  const conflictOnce = (): void => {
+    if (increment('contended')() === 1) foreign.setSync('contended', 10);
+  };
+  const count = increment('count');
+  const bodies = [count, () => map.get('count'), count, conflictOnce, count, count];
+  // The length of the round must not depend on the speed of the machine.
+  const { isOver } = TimeSlice.prototype;
+  TimeSlice.prototype.isOver = () => false;
+  await Promise.all([map.set('count', 0), ...bodies.map((body) => client.transact<unknown>(body))]);
+  TimeSlice.prototype.isOver = isOver;
+  await client.close();
+}
+
 async function first(tango: Tango): Promise<void> {
   const map = await tango.map<number, unknown>('map');
   const list = await tango.list('list');
@@ -155,6 +179,7 @@ async function second(tango: Tango): Promise<void> {
   });
   await sinceFormat2(tango, 'second');
   await sinceFormat3(tango, 'second');
+  await sinceFormat4(tango, 'second');
   const crashing = await tango.jobs('crashing');
   await crashing.add('interrupted', { retries: 0 });
   await new Promise((started) => crashing.work(() => new Promise(() => started(true))));
@@ -168,6 +193,7 @@ async function third(tango: Tango): Promise<void> {
   await (await tango.lock('lock')).acquire();
   await sinceFormat2(tango, 'third');
   await sinceFormat3(tango, 'third');
+  await sinceFormat4(tango, 'third');
   const crashing = await tango.jobs('crashing');
   await tango.until(() => crashing.stats().failed || undefined);
   // This value is larger than an entry.

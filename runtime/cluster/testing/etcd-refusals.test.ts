@@ -17,6 +17,7 @@ import { Status } from '../etcd/etcd-failure.ts';
 import { type Joined, joinCluster } from '../etcd/etcd-log.ts';
 import { STATUS } from '../etcd/etcd-messages.ts';
 import { checkEtcdOptions, type EtcdOptions } from '../etcd/etcd-options.ts';
+import { FORMAT } from '../etcd/log-keys.ts';
 import { checkVersion } from '../etcd/prefix.ts';
 import { Authority, HAS_OPENSSL } from './certificates.ts';
 import { appendText, opened } from './cluster-contract.ts';
@@ -145,7 +146,11 @@ rejections('knows which etcd versions may serve stale reads', async () => {
 });
 
 test('rejects a prefix that holds other data, and writes nothing', async () => {
-  const contents = { 'other/key': 'x', 'odd/meta': 'hello', 'later/meta': '{"format":4}' };
+  const contents = {
+    'other/key': 'x',
+    'odd/meta': 'hello',
+    'later/meta': `{"format":${FORMAT + 1}}`,
+  };
   for (const [key, value] of Object.entries(contents)) {
     await admin.put(key, value);
     const [prefix] = key.split('/');

@@ -187,7 +187,8 @@ faults('a flipped bit is harmless, discards the last batch, or is reported', () 
       // A damaged mark is ignored.
       const isInMark = at >= Mark.EXEMPT_PAGE && at < SECTOR_BYTES;
       // An earlier format with the current checksum is an interrupted upgrade.
-      const isEarlierFormat = at === FORMAT_AT && (FORMAT ^ (1 << bit)) < FORMAT;
+      const format = FORMAT ^ (1 << bit);
+      const isEarlierFormat = at === FORMAT_AT && format > 0 && format < FORMAT;
       const expected = isInMark || isEarlierFormat ? 'right' : 'corrupt';
       if (at < SHAPE_BYTES) assert.is(outcome, expected, `in the first block: offset=${at}`);
       outcomes.push(outcome);

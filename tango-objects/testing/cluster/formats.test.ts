@@ -70,7 +70,8 @@ async function makeEarlier(prefix: string, format: number): Promise<number> {
   });
   const meta = JSON.parse(await admin.value(`${prefix}/meta`));
   await admin.put(`${prefix}/meta`, JSON.stringify({ ...meta, format }));
-  const base = { ...JSON.parse(await admin.value(`${prefix}/log/begin`)), format: undefined };
+  const base = JSON.parse(await admin.value(`${prefix}/log/begin`));
+  base.format = format >= 3 ? format : undefined;
   await admin.delete(`${prefix}/log/begin`);
   await admin.put(`${prefix}/log/${format === 1 ? 'base' : 'begin'}`, JSON.stringify(base));
   return tail;
@@ -81,7 +82,7 @@ async function checkExcludesEarlier(prefix: string): Promise<void> {
   const keys = await admin.keys(`${prefix}/`);
   assert.not.ok(keys.includes(`${prefix}/log/base`), 'processes of format 1 end without this key');
   const base = JSON.parse(await admin.value(`${prefix}/log/begin`));
-  assert.is(base.format, FORMAT, 'processes of format 2 end because of this field');
+  assert.is(base.format, FORMAT, 'processes from format 2 on stop because of this field');
 }
 
 for (let format = 1; format < FORMAT; format++) {

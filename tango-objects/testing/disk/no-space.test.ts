@@ -7,10 +7,12 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { FORMAT } from '../../../runtime/store/store-shape.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { Peer } from '../processes/peer.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
+import { formatIn, setFormat } from './refused-opens.ts';
 
 const noSpace = withCaseFilter(suite('a disk without any space'));
 const root = temporaryDirectory();
@@ -161,6 +163,19 @@ test('a process joins running processes on a full disk, and they respect its loc
   assert.is(await keysOf(running), 'abc');
 });
 
+test('a process that opened on a full disk does not write beside an earlier format', async () => {
+  const directory = await created('close', true);
+  const earlier = await opened(directory);
+  setLimits('no-writes', 'no-files');
+  const late = await opened(directory);
+  setFormat(directory, FORMAT - 1);
+  setLimits();
+  assert.is(await add(late, 'x'), 'ERR_LOCKED');
+  await earlier.kill();
+  await addEventually(late, 'b');
+  assert.is(formatIn(directory), FORMAT);
+});
+
 test('a later process upgrades a killed store of format 2 that was opened on a full disk', async () => {
   const directory = newDirectory();
   const sample = join(here, '../../../../cli/store-tools/formats/d4e95d9/killed.log.gz');
@@ -176,7 +191,7 @@ test('a later process upgrades a killed store of format 2 that was opened on a f
   assert.is(format(), 2);
   setLimits();
   await addEventually(second, 'a');
-  assert.is(format(), 3);
+  assert.is(format(), FORMAT);
   assert.ok((await second.run(({ tango }) => tango.log.tail())) > tail, 'the window is skipped');
 });
 

@@ -4,11 +4,13 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { lockDirectory } from '../../../runtime/store/directory-lock.ts';
 import { waitForDirectory } from '../../../runtime/store/store-directory.ts';
+import { FORMAT } from '../../../runtime/store/store-shape.ts';
 import { isRangeLocked, tryLockRange } from '../../../runtime/store/system-lock.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { LockHold } from '../../lock/lock-hold.ts';
 import type { Tango } from '../../tango.ts';
+import { formatIn, setFormat } from '../disk/refused-opens.ts';
 import { Peer } from './peer.ts';
 import { failureOf, SharedDirectory, WAIT_MS_MAX } from './shared-directory.ts';
 
@@ -100,6 +102,13 @@ posixTest(
     assert.is((await linked.counter('counter')).value, 1);
   },
 );
+
+test('does not join the processes of an earlier format', async () => {
+  await shared.open();
+  setFormat(shared.directory, FORMAT - 1);
+  assert.match(await failureOf(shared.open()), /^ERR_LOCKED: an earlier version/);
+  assert.is(formatIn(shared.directory), FORMAT - 1);
+});
 
 posixTest('excludes an earlier version, which locks all bytes of the file', async () => {
   const tango = await shared.open();

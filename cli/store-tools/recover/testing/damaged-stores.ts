@@ -107,18 +107,18 @@ export async function recoverFile(
   return { directory, report: { objects: [], ...salvaged } };
 }
 
-/** Returns the file of a store with one batch for each record. All records change the first object. */
-export function fileWith(records: readonly BatchRecord[]): Buffer {
+/** Returns the file of a store with one batch for each entry. All records change the first object. */
+export function fileWith(entries: readonly (BatchRecord | BatchRecord[])[]): Buffer {
   const shape = shapeOf(checkOpenOptions({}), 1);
   const pieces = [Buffer.from(encodeShape(shape))];
   const earlier = new Float64Array(shape.backpointers).fill(-1);
   const batch = new BatchWriter(shape.entryBytesMax);
   const fields = { trimMark: 0, threads: 0, segments: 2, window: 0 };
   let [offset, before] = [BLOCK_BYTES, 0];
-  for (const [position, record] of records.entries()) {
+  for (const [position, records] of entries.entries()) {
     const headers = new Int32Array(streamHeaderWords(shape.backpointers));
     linkIntoStream(headers, 0, { stream: FIRST_OBJECT_ID, position, earlier });
-    const payload = encodeBatch(0, 0, [record]);
+    const payload = encodeBatch(0, 0, [records].flat());
     const writer = { writerThread: 0, writerSequence: 0, epoch: 1, kind: EntryKind.OBJECTS };
     const header = { ...writer, position, payloadBytes: payload.length, streamCount: 1 };
     batch.begin(shape.entryBytesMax);
