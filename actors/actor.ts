@@ -5,6 +5,12 @@
 import type { ActorId, Message } from './message.ts';
 
 /**
+ * A condition on shared memory. It may run outside a flight, and must not throw. Before it returns false,
+ * it must arrange that the thread is woken when the result may have changed.
+ */
+export type Condition = () => boolean;
+
+/**
  * An actor's only access to time, randomness and messaging, which lets the simulator control all three.
  * Effects happen in the order of the calls.
  */
@@ -21,6 +27,11 @@ export interface ActorContext {
   send(message: Message): void;
   /** Calls `onTimer(timer)` once, `delayMs` from now or later. */
   after(delayMs: number, timer: number): void;
+  /**
+   * Calls `onTimer(timer)` once, when `condition` holds or `timeoutMs` has passed. The call may also come
+   * earlier, so the actor must check again.
+   */
+  when(condition: Condition, timeoutMs: number, timer: number): void;
 }
 
 export interface Actor {

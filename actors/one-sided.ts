@@ -25,5 +25,6 @@ export class OneSided {
   serve(request: Message, reply: Message): void {
     if (!isUnitActor(request.to)) return this.sequencer.serve(request, reply);
     serveUnit(this.#memory.unit(unitIndexOf(request.to)), request, reply);
+    this.#memory.views.wakeReaders();
   }
 }

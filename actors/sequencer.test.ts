@@ -79,6 +79,8 @@ class Bench implements ActorContext {
     return 0;
   }
 
+  when(): void {}
+
   after(): void {
     throw new Error('the sequencer needs no timer');
   }

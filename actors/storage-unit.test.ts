@@ -69,6 +69,8 @@ class Bench implements ActorContext {
     this.replies.push({ type, to, operation, epoch, position, outcome, value });
   }
 
+  when(): void {}
+
   after(_delayMs: number, timer: number): void {
     this.timers.push(timer);
   }

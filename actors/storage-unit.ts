@@ -5,6 +5,7 @@
 import type { Quiescence } from '../shared-memory/quiescence.ts';
 import { SlotOutcome } from '../shared-memory/slots-layout.ts';
 import type { UnitMemory } from '../shared-memory/unit-memory.ts';
+import type { ViewTable } from '../shared-memory/view-table.ts';
 import type { Actor, ActorContext } from './actor.ts';
 import { DRAIN_CHECK_MS, DRAIN_CHECK_MS_MAX } from './config.ts';
 import { Message, MessageType } from './message.ts';
@@ -20,6 +21,8 @@ interface StorageUnitOptions {
    * Only the unit's current host thread reclaims its memory.
    */
   readonly placement: () => number;
+  /** Wakes the threads that wait for a position. Simulated threads do not need it. */
+  readonly views?: ViewTable;
 }
 
 export class StorageUnit implements Actor {
@@ -27,6 +30,7 @@ export class StorageUnit implements Actor {
   readonly #memory: UnitMemory;
   readonly #quiescence: Quiescence;
   readonly #placement: () => number;
+  readonly #views: ViewTable | undefined;
   readonly #reply = new Message();
   /** The watermark up to which slots and chunks are reclaimed once all earlier flights have ended. */
   #reclaimTo = 0;
@@ -41,6 +45,7 @@ export class StorageUnit implements Actor {
     this.#memory = options.memory;
     this.#quiescence = options.quiescence;
     this.#placement = options.placement;
+    this.#views = options.views;
   }
 
   /** Reclaims at startup, because the previous actor may have died between a trim and its reclaim. */
@@ -54,6 +59,7 @@ export class StorageUnit implements Actor {
     if (message.type === MessageType.UNIT_FORWARD)
       return this.#forward(message, this.#reply, context);
     context.send(this.#reply);
+    this.#views?.wakeReaders();
     // Reclaim even if the request trimmed nothing new, because a chunk may have been retired since.
     if (leavesGarbage(message.type)) this.#reclaim(context);
   }
@@ -77,6 +83,7 @@ export class StorageUnit implements Actor {
     reply.to = extra[0];
     reply.value = earlier;
     context.send(reply);
+    this.#views?.wakeReaders();
   }
 
   /**

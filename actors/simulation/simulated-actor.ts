@@ -6,9 +6,10 @@
  * whether the actor dies there.
  */
 import { assert } from '../../shared-memory/assert.ts';
-import type { Actor, ActorContext } from '../actor.ts';
+import type { Actor, ActorContext, Condition } from '../actor.ts';
 import type { ActorId, Message } from '../message.ts';
 import type { Random } from './random.ts';
+import { wakeUpDelayMs } from './wake-ups.ts';
 
 /** Thrown to unwind the stack of a killed actor. Only the kernel may catch it. */
 export class KillSignal extends Error {
@@ -79,6 +80,10 @@ export class SimulatedActor implements ActorContext {
     assert(this.running || this.dying, 'an actor must send within one of its steps');
     this.effect();
     this.#environment.send(this, message);
+  }
+
+  when(condition: Condition, timeoutMs: number, timer: number): void {
+    this.after(wakeUpDelayMs(condition, timeoutMs), timer);
   }
 
   after(delayMs: number, timer: number): void {

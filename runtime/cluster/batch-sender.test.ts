@@ -66,7 +66,7 @@ function pair() {
   const requests: Message[] = [];
   const timers: number[] = [];
   let nowMs = 0;
-  const context = { now: () => nowMs, random: () => 0 };
+  const context = { now: () => nowMs, random: () => 0, when: () => {} };
   client.start({
     ...context,
     self: clientActor(thread),

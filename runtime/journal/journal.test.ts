@@ -26,7 +26,14 @@ function sleepingJournal() {
   const waitForWake = (wakeCount: number, woken: () => void) => void (wait = { wakeCount, woken });
   const journal = new Journal(client, disk, () => true, waitForWake, opened);
   const after = (ms: number, timer: number): void => timers.push(nowMs + ms, 0, timer);
-  journal.start({ self: 0, now: () => nowMs, random: () => 0, send: () => {}, after });
+  journal.start({
+    self: 0,
+    now: () => nowMs,
+    random: () => 0,
+    send: () => {},
+    when: () => {},
+    after,
+  });
   /** Advances the clock, and returns the number of timers that have fired. */
   const run = (ms: number): number => {
     if (wait !== undefined && wait.wakeCount !== memory.views.prepareToWait(0)) {

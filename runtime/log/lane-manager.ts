@@ -86,7 +86,7 @@ export class LaneManager implements FastAppender {
     client.sequence = sequence;
     let wakeMask = WAKE_ON_LOG;
     for (let i = 0; i < streams.length; i++) wakeMask |= 1 << (streams[i] % WAKE_STREAM_BITS);
-    client.memory.views.wakeWaiters(wakeMask);
+    client.memory.views.wakeAfterAppend(position, wakeMask);
     const { own, shared } = counters;
     own[APPENDS]++;
     shared[APPENDS]++;
@@ -123,7 +123,7 @@ export class LaneManager implements FastAppender {
       flight.leave();
     }
     if (positions.length === first) return;
-    client.memory.views.wakeWaiters();
+    client.memory.views.wakeAfterAppend(positions[first]);
     let bytes = 0;
     for (let i = first; i < positions.length; i++) {
       bytes += payloads[i].length;

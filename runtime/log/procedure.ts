@@ -3,6 +3,7 @@
  * generator that yields requests and is resumed with the answers. Async calls, blocking calls and the
  * simulator all drive the same generator.
  */
+import type { Condition } from '../../actors/actor.ts';
 import type { ActorId, Message, MessageType } from '../../actors/message.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 
@@ -29,8 +30,8 @@ export interface Call {
 /** The reply to a request. `outcome` is a SlotOutcome, or a code such as NO_ANSWER or ACTOR_EXITED. */
 export type Answer = Readonly<Pick<Message, 'outcome' | 'position' | 'value' | 'extra'>>;
 
-/** What a procedure yields: a request, or a pause of at least `pauseMs`. */
-export type Effect = Call | { readonly pauseMs: number };
+/** What a procedure yields: a request, or a pause of `pauseMs`. Only a pause with `until` can end early. */
+export type Effect = Call | { readonly pauseMs: number; readonly until?: Condition };
 export type Procedure<T> = Generator<Effect, T, Answer>;
 
 const EMPTY = new Int32Array(0);
@@ -66,6 +67,9 @@ export function* pause(pauseMs: number): Procedure<void> {
   yield { pauseMs };
 }
 
+/** A checkpointer sends its heartbeat from `isCancelled()`, and must not seem stalled while it waits. */
+const UNCHECKED_MS_MAX = 10;
+
 /**
  * Runs `procedure`, and checks `isCancelled()` each time it yields. Returns the procedure's result, or
  * undefined if it was cancelled.
@@ -75,9 +79,12 @@ export function* unlessCancelled<T>(
   isCancelled: () => boolean,
 ): Procedure<T | undefined> {
   try {
-    for (let step = procedure.next(AFTER_PAUSE); ; step = procedure.next(yield step.value)) {
+    for (let step = procedure.next(AFTER_PAUSE); ; ) {
       if (step.done) return step.value;
       if (isCancelled()) return undefined;
+      const effect = step.value;
+      const isLongWait = 'until' in effect && effect.pauseMs > UNCHECKED_MS_MAX;
+      step = procedure.next(yield isLongWait ? { ...effect, pauseMs: UNCHECKED_MS_MAX } : effect);
     }
   } finally {
     procedure.return(undefined as T);

@@ -2,17 +2,14 @@
  * Reads positions from the last replica of their chain (protocol.md#read-at-tail). A read sends no request
  * unless it has to fill a hole.
  */
+import type { Condition } from '../../actors/actor.ts';
 import { Counter } from '../../actors/thread-counters.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { fillPosition } from './chain.ts';
 import type { LogAccess } from './log-access.ts';
 import { copyEntry, type LogEntry, type Position } from './log-entry.ts';
 import { PositionReader } from './position-reader.ts';
-import { type Procedure, pause } from './procedure.ts';
-
-/** The first pause while polling a position that is being written. It doubles up to PAUSE_MS_MAX. */
-const FIRST_PAUSE_MS = 0.02;
-const PAUSE_MS_MAX = 1;
+import type { Procedure } from './procedure.ts';
 
 /** Returns what `position` holds (an entry, junk or trimmed), or undefined if it is still undecided. */
 export function readComplete(client: LogAccess, position: Position): LogEntry | undefined {
@@ -33,13 +30,28 @@ export function* readPosition(client: LogAccess, position: Position): Procedure<
   if (complete !== undefined) return complete;
   if (position >= client.tail()) throw unwrittenError(position);
   const fillAt = client.context.now() + client.times.holeFillMs;
-  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+  const until = decisionOf(client, position);
+  for (;;) {
     const left = fillAt - client.context.now();
     if (left <= 0) return yield* decidePosition(client, position);
-    yield* pause(Math.min(pauseMs, left));
+    yield { pauseMs: left, until };
     const entry = readComplete(client, position);
     if (entry !== undefined) return entry;
   }
+}
+
+/** Returns the condition that `position` is decided. The thread that decides it wakes this thread. */
+function decisionOf(client: LogAccess, position: Position): Condition {
+  const reader = new PositionReader(client);
+  const isDecided = (): boolean => {
+    try {
+      return reader.at(position) !== 'undecided';
+    } catch {
+      // The read that follows the wait reports the error.
+      return true;
+    }
+  };
+  return () => client.memory.views.checkOrAwait(client.flight.thread, position, isDecided);
 }
 
 /** Fills the position, and returns what it holds from now on. */

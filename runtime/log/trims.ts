@@ -162,6 +162,7 @@ export class PendingTrims {
 
 function advance({ sequencer, views }: LogMemory, end: Position): void {
   sequencer.raiseTrimMark(end);
+  views.wakeReaders();
   // Wake the journal or the maintainer, which reclaims the trimmed part of the file.
   if (sequencer.isDurable) views.wakeWaiters();
 }

@@ -22,7 +22,7 @@ housekeeper('a change of membership runs the monitor without adding a timer', ()
     memory: {
       sizes: { isShared: true },
       threads: { hasStandIn: () => false },
-      views: { wakeWaiters: () => {} },
+      views: { wakeWaiters: () => {}, wakeReaders: () => {} },
       sequencer: { tail: () => 0, decidedMark: () => 0, memoryMark: () => 0 },
     },
     flight: { thread: 0 },

@@ -176,6 +176,7 @@ export class Housekeeper implements Actor {
     this.#run(this.#tasks[0]);
     // A writer may have died after it appended, but before it notified the waiters. This also ends dormancy.
     this.#client.memory.views.wakeWaiters();
+    this.#client.memory.views.wakeReaders();
   }
 
   /** Describes what the tasks depend on. Returns undefined if they have unfinished work. */

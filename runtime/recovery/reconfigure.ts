@@ -121,6 +121,8 @@ function* attempt(client: LogAccess, change: Change, deadline: Deadline): Proced
       );
     }
     client.refreshProjection();
+    // A position is now decided if the only replica that lacked its entry has been removed.
+    memory.views.wakeReaders();
     return outcome === 'written';
   } finally {
     for (const { unit } of spares) memory.unit(unit).unclaim(incarnation);

@@ -3,7 +3,7 @@
  * messages go to the receiver's current host thread. The actor's clock may be skewed, and the thread may
  * stall in the middle of a step, in flight, so that what it has read becomes stale.
  */
-import type { Actor, ActorContext } from '../../actors/actor.ts';
+import type { Actor, ActorContext, Condition } from '../../actors/actor.ts';
 import type { ActorId } from '../../actors/message.ts';
 import { Message, MessageType } from '../../actors/message.ts';
 import { decodeMessage, encodeMessage, messageWords } from '../../actors/message-codec.ts';
@@ -124,6 +124,10 @@ export class HostedActor implements Actor, ActorContext {
     message.to = this.#options.route(to, message.type);
     this.#hostContext.send(message);
     message.to = to;
+  }
+
+  when(condition: Condition, timeoutMs: number, timer: number): void {
+    this.#hostContext.when(condition, timeoutMs, timer);
   }
 
   after(delayMs: number, timer: number): void {

@@ -2,7 +2,7 @@
  * Observes every request, reply and projection change of a simulated log without affecting it, and marks
  * the rare events that occur.
  */
-import type { Actor, ActorContext } from '../../actors/actor.ts';
+import type { Actor, ActorContext, Condition } from '../../actors/actor.ts';
 import { hostIndexOf, isUnitActor, unitActor, unitIndexOf } from '../../actors/actor-ids.ts';
 import { type ActorId, Message, MessageType } from '../../actors/message.ts';
 import { rebuildOf } from '../../actors/next-projection.ts';
@@ -391,6 +391,10 @@ class Watched implements Actor, ActorContext {
       this.#answered.add(key);
     }
     this.#context?.send(message);
+  }
+
+  when(condition: Condition, timeoutMs: number, timer: number): void {
+    this.#context?.when(condition, timeoutMs, timer);
   }
 
   after(delayMs: number, timer: number): void {

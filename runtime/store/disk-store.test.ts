@@ -117,7 +117,14 @@ function startJournal(memory: LogMemory): HostedActors {
   memory.sharedFile.open(descriptor, id, segmentBytes);
   const journal = journalOn({ thread, times: DEFAULT_TIMES, memory, flight }, { directory, file });
   const now = (): number => performance.now();
-  journal.specs[0].actor.start?.({ self: 0, now, random: () => 0, send() {}, after() {} });
+  journal.specs[0].actor.start?.({
+    self: 0,
+    now,
+    random: () => 0,
+    send() {},
+    after() {},
+    when() {},
+  });
   const finish = (): void => {
     journal.finish?.();
     fs.closeSync(descriptor);

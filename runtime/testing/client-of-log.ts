@@ -16,6 +16,6 @@ export function clientOfLog(tail: number, options: OpenOptions = {}): LogClient 
   const thread = memory.threads.claim(0, 1);
   const flight = new Flight(memory.threads, thread);
   const client = clientOn({ memory, flight, thread, times: DEFAULT_TIMES });
-  client.start({ self: 0, now: () => 0, random: () => 0, send: () => {}, after: () => {} });
+  client.start({ self: 0, now: () => 0, random: () => 0, send() {}, after() {}, when() {} });
   return client;
 }

@@ -6,6 +6,7 @@ import { HAND_OVER_MUTANTS } from './hand-over-mutants.ts';
 import { LOG_MUTANTS } from './log-mutants.ts';
 import { RECOVERY_MUTANTS } from './recovery-mutants.ts';
 import { testMutants } from './simulation/mutant-copy.ts';
+import { WAKE_UP_MUTANTS } from './wake-up-mutants.ts';
 
 const mutants = suite('log mutants');
 testMutants(mutants, [
@@ -14,5 +15,6 @@ testMutants(mutants, [
   ...JOURNAL_MUTANTS,
   ...PROCESS_MUTANTS,
   ...HAND_OVER_MUTANTS,
+  ...WAKE_UP_MUTANTS,
 ]);
 mutants.run();

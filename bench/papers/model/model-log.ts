@@ -7,7 +7,7 @@
  * Reads are the exception. In production they access shared memory. Here each read is charged what it costs
  * in the papers: a request, and a reply with the entry. This simulated round trip is called a fetch.
  */
-import type { Actor, ActorContext } from '../../../actors/actor.ts';
+import type { Actor, ActorContext, Condition } from '../../../actors/actor.ts';
 import { clientActor, sequencerActor, unitActor } from '../../../actors/actor-ids.ts';
 import { adoptedActor } from '../../../actors/adoption.ts';
 import { type LogBuffers, LogMemory } from '../../../actors/log-memory.ts';
@@ -15,6 +15,7 @@ import { type ActorId, Message, MessageType } from '../../../actors/message.ts';
 import { decodeMessage, encodeMessage, messageWords } from '../../../actors/message-codec.ts';
 import { applyPlacement, placeActors } from '../../../actors/placement.ts';
 import { Random } from '../../../actors/simulation/random.ts';
+import { wakeUpDelayMs } from '../../../actors/simulation/wake-ups.ts';
 import { DEFAULT_TIMES, membershipOf } from '../../../runtime/log/client-options.ts';
 import { LogClient } from '../../../runtime/log/log-client.ts';
 import type { Position } from '../../../runtime/log/log-entry.ts';
@@ -205,6 +206,10 @@ class HostedActor implements ActorContext {
   send(message: Message): void {
     message.from = this.self;
     this.#log.send(message, this.host);
+  }
+
+  when(condition: Condition, timeoutMs: number, timer: number): void {
+    this.after(wakeUpDelayMs(condition, timeoutMs), timer);
   }
 
   after(delayMs: number, timer: number): void {

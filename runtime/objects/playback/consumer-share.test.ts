@@ -21,7 +21,7 @@ function simulate(workSteps: number, removalsMax = STEPS, idleSteps = 0): [numbe
   let [step, adds, played, removals, idleMs] = [0, 0, 0, 0, 0];
   const client = clientOfLog(0);
   const now = (): number => step * STEP_MS;
-  client.start({ self: 0, now, random: () => 0, send: () => {}, after: () => {} });
+  client.start({ self: 0, now, random: () => 0, send() {}, after() {}, when() {} });
   const [producer, priority] = [1, 2].map((incarnation) => {
     const { context, memory } = client;
     const tail = (): number => adds + removals;

@@ -25,7 +25,7 @@ function twoThreads(): TwoThreads {
   const client = clientOfLog(0);
   let now = 0;
   let tail = 0;
-  client.start({ self: 0, now: () => now, random: () => 0, send: () => {}, after: () => {} });
+  client.start({ self: 0, now: () => now, random: () => 0, send() {}, after() {}, when() {} });
   const threadOf = (incarnation: number): Priority => {
     const { context, memory } = client;
     const membership = { lives: (one: number) => one !== 9 };

@@ -3,9 +3,10 @@
  * pause or message and runs until the next one. Exhaustive tests restore the memory and restart clients
  * millions of times, so the client runs without a simulator and serves its own requests.
  */
-import type { ActorContext } from '../../../actors/actor.ts';
+import type { ActorContext, Condition } from '../../../actors/actor.ts';
 import { clientActor } from '../../../actors/actor-ids.ts';
 import { Message, MessageType } from '../../../actors/message.ts';
+import { wakeUpDelayMs } from '../../../actors/simulation/wake-ups.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { Flight } from '../../../shared-memory/flight.ts';
 import type { LinkKind } from '../../log/client-options.ts';
@@ -64,6 +65,10 @@ export class PacedClient implements ActorContext {
     const message = Object.assign(new Message(), fields);
     message.extra.set(extra);
     this.#add({ kind: 'request', message, atMs: this.now() });
+  }
+
+  when(condition: Condition, timeoutMs: number, timer: number): void {
+    this.after(wakeUpDelayMs(condition, timeoutMs), timer);
   }
 
   after(delayMs: number, timer: number): void {

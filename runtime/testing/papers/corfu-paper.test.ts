@@ -226,6 +226,7 @@ corfu('slots and bytes of a small unit are enough for any number of appends and 
     send: (message) => {
       outcome = message.outcome;
     },
+    when: () => {},
     after: (_delayMs, timer) => timers.push(timer),
   };
   const message = new Message();

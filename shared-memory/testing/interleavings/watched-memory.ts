@@ -15,6 +15,7 @@ export type AccessKind =
   | 'store'
   | 'add'
   | 'sub'
+  | 'and'
   | 'or'
   | 'exchange'
   | 'compareExchange'
@@ -50,6 +51,7 @@ const realAtomics = {
   store: Atomics.store,
   add: Atomics.add,
   sub: Atomics.sub,
+  and: Atomics.and,
   or: Atomics.or,
   exchange: Atomics.exchange,
   compareExchange: Atomics.compareExchange,
@@ -256,6 +258,7 @@ const watchedAtomics = {
   store: watched('store'),
   add: watched('add'),
   sub: watched('sub'),
+  and: watched('and'),
   or: watched('or'),
   exchange: watched('exchange'),
   compareExchange: watched('compareExchange'),

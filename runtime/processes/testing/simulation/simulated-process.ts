@@ -2,13 +2,14 @@
  * A process of the simulated machine: its own memory, an owner that joins and leaves, a maintainer, storage
  * units and clients. All of them run the production code.
  */
-import type { Actor } from '../../../../actors/actor.ts';
+import type { Actor, Condition } from '../../../../actors/actor.ts';
 import { clientActor, hostIndexOf, unitActor } from '../../../../actors/actor-ids.ts';
 import { placementOf } from '../../../../actors/adoption.ts';
 import { LatestProjection } from '../../../../actors/layout-store.ts';
 import { LogMemory, retireChunksOf } from '../../../../actors/log-memory.ts';
 import { type ActorId, Message } from '../../../../actors/message.ts';
 import { journalThread } from '../../../../actors/placement.ts';
+import { wakeUpDelayMs } from '../../../../actors/simulation/wake-ups.ts';
 import { StorageUnit } from '../../../../actors/storage-unit.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import { Flight } from '../../../../shared-memory/flight.ts';
@@ -330,6 +331,8 @@ export class SimulatedProcess {
       now: () => machine.nowMs,
       random: () => machine.random.next(),
       after: (ms: number, timer: number) => thread.after(ms, () => actor.onTimer?.(timer, context)),
+      when: (condition: Condition, ms: number, timer: number): void =>
+        context.after(wakeUpDelayMs(condition, ms), timer),
       send: (message: Message) => {
         const copy = Object.assign(new Message(), message, {
           from: self,
