@@ -68,18 +68,13 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'the fast decision ignores earlier records in the same entry',
     file: JUDGE,
-    edits: [['if (conflictsWithAny(reads, records, index, aborted))', 'if (false)']],
+    edits: [['conflictsWithAny(reads, records, index, aborted)', 'false']],
     seenBy: [COMMITS, 'an entry and its own one'],
   },
   {
     what: 'the slow decision ignores earlier records in the same entry',
     file: JUDGE,
-    edits: [
-      [
-        'pending.hasConflict = conflictsWithAny(pending.reads, records, pending.index, aborted);',
-        'pending.hasConflict = false;',
-      ],
-    ],
+    edits: [['conflictsWithAny(pending.reads, records, pending.index, aborted)', 'false']],
     seenBy: [COMMITS, 'decided together with one'],
   },
   {
