@@ -19,6 +19,9 @@ import { type LogBuffers, type LogMemory, retireChunksOf } from './log-memory.ts
 import { journalThread } from './placement.ts';
 import { bundledError, isMissingModule, startThread } from './start-thread.ts';
 
+/** Actors allocate only short-lived objects. V8's default would grow to 32 MiB in a busy thread. */
+const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 };
+
 /** A thread that takes longer than this to stop is terminated. The journal's thread has no such limit. */
 const STOP_MS_MAX = 2000;
 
@@ -221,7 +224,12 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
     const name = `tangolog actors ${thread}`;
     let worker: Worker;
     try {
-      worker = startThread(entry, { name, workerData, transferList: [port2] });
+      worker = startThread(entry, {
+        name,
+        workerData,
+        transferList: [port2],
+        resourceLimits: RESOURCE_LIMITS,
+      });
     } catch (error) {
       // The thread could not be created, so release its port.
       port1.close();
