@@ -13,8 +13,8 @@
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import type { Holds } from '../playback/holds.ts';
+import { PlayedEntries } from '../playback/played-entries.ts';
 import { Deferred, type Position, TimeSlice } from '../records/log.ts';
-import { ChangedKeys } from '../records/read-set.ts';
 import {
   type Commit,
   isRelocation,
@@ -35,8 +35,8 @@ import {
 import { EarlierChanges } from './earlier-changes.ts';
 import type { ChangeContext } from './plain-changes.ts';
 
-/** A round starts no further function once it has this many transactions, or this many bytes of changes. */
-const [TRANSACTIONS_MAX, BYTES_MAX] = [256, 32 * 1024];
+/** A round starts no further function once it has this many bytes of changes. */
+const BYTES_MAX = 32 * 1024;
 
 export interface RoundContext extends ChangeContext {
   readonly holds: Holds;
@@ -69,6 +69,9 @@ export class TransactionRound {
   readonly #waiting: WaitingTransactions;
   /** The first of the waiting transactions, in the same order. */
   readonly #members: Member[] = [];
+  readonly #played = new PlayedEntries();
+  /** The positions of the round's own entries, whose changes the members have seen. */
+  readonly #positions: Position[] = [];
   #snapshot: Position;
   #generation = 0;
   /** Whether this process has every entry that was appended before the transactions were called. */
@@ -86,12 +89,13 @@ export class TransactionRound {
 
   /** Completes up to `countMax` of the waiting transactions, and returns their number. */
   *run(countMax: number): CallSteps<number> {
-    const { holds } = this.#context;
+    const { holds, playback } = this.#context;
     const members = this.#members;
     const held = this.#snapshot;
     holds.hold(held);
+    playback.played = this.#played;
     try {
-      this.#runFunctions(Math.min(countMax, TRANSACTIONS_MAX));
+      this.#runFunctions(countMax);
       const { length } = members;
       while (members.length > 0) {
         if (!members[0].isValid) yield* this.#retryFirst();
@@ -101,6 +105,7 @@ export class TransactionRound {
       return length;
     } finally {
       for (const { attempt } of members) attempt.abandon();
+      playback.played = undefined;
       holds.release(held);
     }
   }
@@ -150,6 +155,7 @@ export class TransactionRound {
     // An attempt without changes has no conflicts, so it does not count against `retries`.
     const counts = attempt.record !== undefined || attempt.status === 'trimmed';
     yield* this.#waiting.commitFirst(counts ? attempt : undefined);
+    this.#revalidate();
   }
 
   /** Completes the first member, which has thrown or changes nothing, unless its reads are out of date. */
@@ -165,7 +171,8 @@ export class TransactionRound {
         this.#members.shift();
         return this.#waiting.completeFirst({ status: 'failed', result: undefined, error });
       }
-      first.isValid = yield* this.#isUnchanged(first, playback.position);
+      this.#isCurrent = true;
+      this.#revalidate();
     }
     if (first.isValid) this.#complete(1);
   }
@@ -180,7 +187,7 @@ export class TransactionRound {
         attempt.changeAtSnapshot({ ...attempt.record, snapshot: this.#snapshot }, this.#generation),
     );
     if (!outbox.trySendBatch(batch, this.#snapshot)) return false;
-    this.#snapshot++;
+    this.#positions.push(this.#snapshot++);
     this.#complete(count);
     return true;
   }
@@ -217,33 +224,20 @@ export class TransactionRound {
     }
     if (committed < count) members[committed].isValid = false;
     this.#complete(committed);
-    if (members.length > 0) yield* this.#revalidate(position);
+    if (position !== undefined) this.#positions.push(position);
+    this.#revalidate();
   }
 
-  /** Restores the invariant after an append. `position` is undefined if the append has failed. */
-  *#revalidate(position: Position | undefined): CallSteps<void> {
-    const lost = new ChangedKeys();
+  /** Moves the snapshot to the position of the views, and restores the invariant. */
+  #revalidate(): void {
+    if (this.#members.length === 0) return;
+    const changed = this.#played.takeChanges(this.#positions);
+    const isOutdated = ({ object, key }: Read): boolean => changed?.affects(object, key) ?? true;
     for (const member of this.#members) {
-      member.isValid &&= !member.reads.some(({ object, key }) => lost.affects(object, key));
-      if (position !== undefined) member.isValid &&= yield* this.#isUnchanged(member, position);
-      if (!member.isValid) lost.addAll(member.attempt.record?.updates ?? []);
+      member.isValid &&= !member.reads.some(isOutdated);
+      if (!member.isValid) changed?.addAll(member.attempt.record?.updates ?? []);
     }
-    if (position !== undefined) this.#snapshot = position + 1;
-  }
-
-  /** Whether no entry between the snapshot and `end` has changed what the member has read. */
-  *#isUnchanged(member: Member, end: Position): CallSteps<boolean> {
-    const { client, playback } = this.#context;
-    if (end <= this.#snapshot || member.reads.length === 0) return true;
-    try {
-      return yield* runProcedure(
-        client,
-        playback.judge.wouldCommit(this.#recordOf(member, false), end),
-      );
-    } catch {
-      // The retry reports a log that is closed or broken.
-      return false;
-    }
+    this.#snapshot = Math.max(this.#snapshot, this.#context.playback.position);
   }
 
   #recordOf({ attempt, reads }: Member, isLinked: boolean): Commit {

@@ -52,11 +52,8 @@ class PendingEntry {
   next: Position = 0;
   /** Whether a conflict with that record has been found. */
   hasConflict = false;
-  /** False for the entry of wouldCommit(), whose position belongs to another entry. */
-  readonly isInLog: boolean;
 
-  constructor(position: Position, records: Records, isInLog = true) {
-    this.isInLog = isInLog;
+  constructor(position: Position, records: Records) {
     this.position = position;
     this.records = records;
   }
@@ -124,8 +121,8 @@ export class Judge {
       if (!isValid) aborted = (aborted ?? new Set()).add(index);
     }
     // Here, only the thread that appended the entry caches the verdict. Others would just contend for the
-    // same cache line.
-    if (isCompared && isOwn)
+    // same cache line. Linked commits are too costly to judge twice, and may come from another process.
+    if ((isCompared && isOwn) || (records.length > 1 && isLinked(records[1])))
       this.#client.memory.verdicts.put(position, verdictsOf(records, aborted));
     return aborted ?? NONE_ABORTED;
   }
@@ -135,19 +132,9 @@ export class Judge {
    * reassemble(): a record that is still in parts aborts (large-record.ts). Throws ERR_TRIMMED if needed
    * entries are trimmed.
    */
-  decide(position: Position, records: Records): Procedure<Aborted> {
-    return this.#decide(new PendingEntry(position, records));
-  }
-
-  /** Returns the verdict that `commit` would get at `position`, which playback must have reached. */
-  *wouldCommit(commit: Commit, position: Position): Procedure<boolean> {
-    const verdict = this.#tryCompare(position, [commit], 0, NONE_ABORTED);
-    return verdict ?? (yield* this.#decide(new PendingEntry(position, [commit], false))).size === 0;
-  }
-
-  *#decide(entry: PendingEntry): Procedure<Aborted> {
+  *decide(position: Position, records: Records): Procedure<Aborted> {
     const found = new Map<Position, JudgedEntry>();
-    const pendingEntries = [entry];
+    const pendingEntries = [new PendingEntry(position, records)];
     for (let top = pendingEntries.at(-1); top !== undefined; top = pendingEntries.at(-1)) {
       const dependency = yield* this.#proceed(top, found);
       if (dependency !== undefined) {
@@ -156,10 +143,9 @@ export class Judge {
       }
       pendingEntries.pop();
       found.set(top.position, { records: top.records, aborted: top.aborted, bytes: 0 });
-      if (top.isInLog)
-        this.#client.memory.verdicts.put(top.position, verdictsOf(top.records, top.aborted));
+      this.#client.memory.verdicts.put(top.position, verdictsOf(top.records, top.aborted));
     }
-    return entry.aborted;
+    return found.get(position)?.aborted ?? NONE_ABORTED;
   }
 
   /**
@@ -214,7 +200,7 @@ export class Judge {
       if (inheritAbort(records, pending.index, aborted)) continue;
       if (record.kind !== RecordKind.COMMIT || record.reads.length === 0) continue;
       if (pending.reads === undefined) {
-        const known = pending.isInLog ? this.#knownVerdict(position, pending.index) : undefined;
+        const known = this.#knownVerdict(position, pending.index);
         const isDecided = known !== undefined || this.#isOutOfBounds(record, position);
         if (isDecided && !known) aborted.add(pending.index);
         if (isDecided) continue;
@@ -240,6 +226,8 @@ export class Judge {
         // An earlier entry needs a verdict only if its changes would conflict.
         if (conflicts && entry instanceof PendingEntry) return entry;
         pending.hasConflict = conflicts;
+        // The next linked commit is compared with the same entries.
+        if (record.isLinked && !(entry instanceof PendingEntry)) found.set(pending.next, entry);
       }
       if (pending.hasConflict) aborted.add(pending.index);
       pending.reads = undefined;

@@ -8,6 +8,7 @@
  *
  * A pass is one call that plays entries. Only one pass runs at a time.
  */
+
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { WAKE_STREAM_BITS } from '../../../shared-memory/view-table.ts';
 import {
@@ -61,6 +62,7 @@ import {
 import { isUnchanged } from '../records/trimmed-range.ts';
 import { checkpointsInLog, forgetSections, sectionsOf } from './checkpoints-in-log.ts';
 import { Judge } from './judge.ts';
+import type { PlayedEntries } from './played-entries.ts';
 import { type Aborted, EMPTY_ENTRY, NONE_ABORTED, retainedBytes } from './recent-entries.ts';
 import { sharingOf } from './shared-indexes.ts';
 import { loadTable } from './table-loader.ts';
@@ -109,6 +111,8 @@ export class Playback {
   isFrozen = false;
   /** Whether views are being changed or restored. Reads then see the view as it is. Read-only outside. */
   isApplying = false;
+  /** Set while a round of transactions needs to know what is played. */
+  played: PlayedEntries | undefined;
 
   constructor(client: LogClient, listener: PlaybackListener = NO_LISTENER) {
     this.#client = client;
@@ -374,6 +378,7 @@ export class Playback {
     const { position } = this;
     const { records, bytes } = batch;
     this.judge.recent.put(position, { records, aborted, bytes });
+    this.played?.add(position, { records, aborted, bytes });
     this.isApplying = true;
     try {
       // There is usually one record, and push() on an empty array would allocate space for 17 elements.
@@ -482,6 +487,7 @@ export class Playback {
             player.writer = undefined;
           }
         });
+        this.played?.onJump();
         this.position = found.covered;
         return true;
       } catch (error) {
