@@ -8,6 +8,7 @@ import {
   SHORT_TEXT,
   SMALL_INTEGER,
 } from '../../runtime/objects/values/value-format.ts';
+import { decodeStored } from '../base/stored-value.ts';
 import {
   SET,
   SET_IF_ABSENT,
@@ -57,6 +58,16 @@ export function splitSet({ bytes, start, end }: EncodedBytes): EncodedSet | unde
   if (at !== end || valueEnd <= keyEnd) return undefined;
   const key = { bytes, start: start + 2, end: keyEnd };
   return { code, key, value: { bytes, start: keyEnd, end: valueEnd }, rest };
+}
+
+/** Decodes the operation, with its value in the form that a view stores. */
+export function decodeSet({ code, key, value, rest }: EncodedSet): unknown {
+  const operation = [
+    code,
+    decodeValue(key.bytes, key.start, key.end),
+    decodeStored(value.bytes, value.start, value.end),
+  ];
+  return rest.length === 0 ? operation : operation.concat(rest);
 }
 
 /** Whether the bytes are a string or a small integer, which a table encodes exactly as an operation does. */

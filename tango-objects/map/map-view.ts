@@ -30,7 +30,7 @@ import { RowPacker } from '../tables/packed-rows.ts';
 import type { IndexBuilder, ViewEntries } from '../tables/table-access.ts';
 import { EntryTableHooks, sliceOnlyHooks } from '../tables/table-hooks.ts';
 import { encodeTableKey } from '../tables/table-layout.ts';
-import { isTableKey, splitSet } from './encoded-set.ts';
+import { decodeSet, isTableKey, splitSet } from './encoded-set.ts';
 import { IndexWarnings } from './index-warnings.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { MapExpiry } from './map-expiry.ts';
@@ -259,13 +259,15 @@ export abstract class MapView<K, V> extends SlicedObject<Operation<K>> {
   }
 
   /** @internal The gain shows in `tangolog bench large-maps`, rows "load" and "overwrites". */
-  [APPLY_ENCODED](encoded: EncodedBytes, { position }: ApplyContext): boolean | undefined {
+  [APPLY_ENCODED](encoded: EncodedBytes, at: ApplyContext, isLarge: boolean): boolean | undefined {
     if (this.apply !== this.builtInApply || !(this.#tableHooks instanceof EntryTableHooks))
       return undefined;
     const { stored, indexes } = this;
-    indexes?.stopTrackingIfUnused();
+    const { position } = at;
+    if (isLarge) indexes?.stopTrackingIfUnused();
     const set = splitSet(encoded);
     if (set === undefined || this.hasEffect !== this.builtInHasEffect) return undefined;
+    if (!isLarge) return this.apply(decodeSet(set) as Operation<K>, at);
     const { code, value, rest } = set;
     const hasDeadline =
       code === SET_UNTIL || code === SET_IF_ABSENT_UNTIL || code === SET_IF_VERSION_UNTIL;

@@ -1,9 +1,9 @@
 /** Reads a table in place. table-layout.ts describes the bytes. */
 import { TangoError } from '../../common/tango-error.ts';
 import { unknownFormat } from '../../common/unknown-format.ts';
+import { type Shape, shapeOf } from '../../runtime/objects/values/shape-cache.ts';
 import type { TextWindow } from '../../runtime/objects/values/text-window.ts';
-import { decodeShaped, decodeValue } from '../../runtime/objects/values/value-codec.ts';
-import { type Shape, shapeOf } from '../../runtime/objects/values/value-decoder.ts';
+import { decodeFrozen, decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import {
   type EncodedBytes,
   SHORT_TEXT,
@@ -123,7 +123,7 @@ export class EntryTable implements NumberedEntries {
     const end = starts[entry + 1] - (head < layout.HAS_DEADLINE ? 0 : layout.DEADLINE_BYTES);
     const shape = head & layout.SHAPES_MAX;
     if (shape === 0) return toStored(decodeValue(bytes, start, end));
-    return decodeShaped(bytes, start, end, this.shapes[shape - 1], toStored, window);
+    return decodeFrozen(bytes, start, end, this.shapes[shape - 1], toStored, window);
   }
 
   version(entry: number): number {

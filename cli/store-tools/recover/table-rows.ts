@@ -3,12 +3,10 @@
  * next row starts, so the stored offsets are needed only after a gap, or after a row whose shape is lost. If
  * they are lost too, the next row is searched for.
  */
+
+import { type Shape, shapeOf } from '../../../runtime/objects/values/shape-cache.ts';
 import { decodeValue } from '../../../runtime/objects/values/value-codec.ts';
-import {
-  type Shape,
-  shapeOf,
-  ValueDecoder,
-} from '../../../runtime/objects/values/value-decoder.ts';
+import { ValueDecoder } from '../../../runtime/objects/values/value-decoder.ts';
 import { endOfValue } from '../../../runtime/objects/values/value-end.ts';
 import * as layout from '../../../tango-objects/tables/table-layout.ts';
 import { clipped, type Range } from './ranges.ts';

@@ -430,8 +430,9 @@ export abstract class ReplicatedObject<Operation = unknown> {
     }
     this.#isApplying = true;
     try {
-      const applied =
-        this.#table?.isLarge && !isSpeculative ? this.#table.tryApply(update, at) : undefined;
+      const triesEncoded =
+        !isSpeculative && (update.operation === undefined || this.#table?.isLarge);
+      const applied = triesEncoded ? this.#table?.tryApply(update, at) : undefined;
       if (applied !== undefined) return applied;
       const operation = (this.ownsOperations && update.operation) || operationOf(update);
       const result = this.apply(operation as Operation, at);

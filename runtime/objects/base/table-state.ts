@@ -45,10 +45,15 @@ export interface TableBacked {
   /** Returns undefined if this instance must use slices, for example because its class overrides freeze(). */
   [TABLE_HOOKS]?(): TableHooks | undefined;
   /**
-   * Like apply(), for a large view, which stores values without decoding them. Returns undefined, and changes
-   * nothing, if the operation has to be decoded. It is not called for speculative changes.
+   * Like apply(), for an encoded operation. A large view stores the value without decoding it, and a small
+   * view decodes and freezes it in one pass. Returns undefined, and changes nothing, if the caller has to
+   * decode the operation. It is not called for speculative changes.
    */
-  [APPLY_ENCODED]?(operation: EncodedBytes, at: LogReference): boolean | undefined;
+  [APPLY_ENCODED]?(
+    operation: EncodedBytes,
+    at: LogReference,
+    isLarge: boolean,
+  ): boolean | undefined;
 }
 
 /**

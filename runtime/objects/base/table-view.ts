@@ -76,7 +76,7 @@ export class TableView {
 
   /** See APPLY_ENCODED in table-state.ts. */
   tryApply(operation: EncodedBytes, at: LogReference): boolean | undefined {
-    return this.#object[APPLY_ENCODED]?.(operation, at);
+    return this.#object[APPLY_ENCODED]?.(operation, at, this.isLarge);
   }
 
   /** Updates `isLarge`. Below FULL_COUNT_BYTES, it counts at most `bytesMin`, the threshold for tables. */

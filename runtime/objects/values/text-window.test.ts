@@ -2,9 +2,9 @@
 import { deepStrictEqual } from 'node:assert';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { shapeOf } from './shape-cache.ts';
 import { TextWindow } from './text-window.ts';
-import { decodeShaped, encodeValue } from './value-codec.ts';
-import { shapeOf } from './value-decoder.ts';
+import { decodeFrozen, encodeValue } from './value-codec.ts';
 
 const textWindow = suite('text-window');
 
@@ -25,12 +25,12 @@ textWindow('returns the same strings as Buffer.toString(), in both directions', 
 textWindow('decodes shaped objects of any width, with and without a window', () => {
   const samples = ['a', 'x'.repeat(64), 1.5, 'é', 'y'.repeat(2000), null, 'z'.repeat(40)];
   for (const first of ['first', '7', '__proto__']) {
-    for (let width = 0; width <= 12; width++) {
+    for (let width = 0; width <= 14; width++) {
       const names = Array.from({ length: width }, (_, i) => (i === 0 ? first : `p${i}`));
       const values = names.map((_, i) => samples[i % samples.length]);
       const bytes = Buffer.concat(values.map((value) => encodeValue(value, 'a value')));
       for (const window of [undefined, new TextWindow(bytes)]) {
-        const object = decodeShaped(bytes, 0, bytes.length, shapeOf(names), Object.freeze, window);
+        const object = decodeFrozen(bytes, 0, bytes.length, shapeOf(names), Object.freeze, window);
         deepStrictEqual(
           Object.entries(object as object),
           names.map((name, i) => [name, values[i]]),

@@ -88,8 +88,8 @@ export const BYTE_CLASSES = [
 ] as const;
 
 /**
- * The range [start, end) of a buffer. The bytes in the range never change. This is used instead of a
- * subarray, whose creation would cost as much as encoding a short value.
+ * The range [start, end) of a buffer. The bytes in the range never change before releaseRange(). This is
+ * used instead of a subarray, whose creation would cost as much as encoding a short value.
  */
 export interface EncodedBytes {
   readonly bytes: Uint8Array;

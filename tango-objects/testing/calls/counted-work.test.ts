@@ -24,7 +24,7 @@ interface Work {
 
 async function workOf(call: () => unknown): Promise<Work> {
   const { tryLoad } = EntryLoader.prototype;
-  const { decode } = ValueDecoder.prototype;
+  const { decode, decodeFrozen } = ValueDecoder.prototype;
   let loaded = 0;
   let decoded = 0;
   EntryLoader.prototype.tryLoad = function (...args) {
@@ -36,12 +36,17 @@ async function workOf(call: () => unknown): Promise<Work> {
     if (first === undefined) decoded += end - start;
     return decode.call(this, bytes, start, end, first);
   };
+  ValueDecoder.prototype.decodeFrozen = function (bytes, start, end, ...rest) {
+    decoded += end - start;
+    return decodeFrozen.call(this, bytes, start, end, ...rest);
+  };
   try {
     await call();
     return { loaded, decoded };
   } finally {
     EntryLoader.prototype.tryLoad = tryLoad;
     ValueDecoder.prototype.decode = decode;
+    ValueDecoder.prototype.decodeFrozen = decodeFrozen;
   }
 }
 
