@@ -5,7 +5,7 @@
  *   ww        A appended the value that precedes B's value in the list
  *   wr        A appended the last value that B read
  *   rw        A read the list without the value that B appended next
- *   realtime  A returned before B was called
+ *   realtime  A returned before B was called, or one thread called A before B
  *
  * An append that was never read must follow every read of its list, whatever its place in the order. Such a
  * list gets an extra end node, which avoids an edge from every reader to every such append.
@@ -53,6 +53,7 @@ export class DependencyGraph {
     this.nodes = transactions.length;
     for (const [number, list] of history.lists.entries()) this.#addList(history, list, number);
     this.#addRealTime(history, transactions);
+    this.#addCallOrder(history, transactions);
     this.#index();
   }
 
@@ -133,6 +134,22 @@ export class DependencyGraph {
         frontier = frontier.filter((before) => returnedAt[before] > calledAt[i]);
         frontier.push(i);
       }
+    }
+  }
+
+  #addCallOrder(history: ListHistory, transactions: readonly Transaction[]): void {
+    const nodes = [...transactions.keys()].filter(
+      (i) => history.happened[i] === 1 && transactions[i].thread !== undefined,
+    );
+    const lastOfThread = new Map<number | undefined, number>();
+    for (const event of eventsInOrder(nodes.map((i) => transactions[i]))) {
+      if (event % 2 === 1) continue;
+      const node = nodes[event >>> 1];
+      const { thread, outcome } = transactions[node];
+      const before = lastOfThread.get(thread);
+      if (before !== undefined) this.#add(before, node, REALTIME, NO_LIST, 0);
+      // A transaction with an unknown outcome may take effect at any later time.
+      if (outcome === 'ok') lastOfThread.set(thread, node);
     }
   }
 

@@ -19,6 +19,8 @@ export interface Transaction extends Interval {
    * transaction read one of its appends. Otherwise it is ignored, along with its reads.
    */
   readonly outcome: 'ok' | 'fail' | 'unknown';
+  /** Transactions with the same `thread` must take effect in the order of their calls. */
+  readonly thread?: number;
   /** The name used in explanations. The default is `T` followed by the index in the history. */
   readonly name?: string;
 }

@@ -286,4 +286,13 @@ strict('rejects a value that is appended twice, and a return before its call', (
   assert.throws(() => checkStrictSerializability([at(2, 1, 'x+1')]), invalid);
 });
 
+strict('concurrent transactions of one thread take effect in the order of their calls', () => {
+  const first = { ...at(0, 10, 'x+1'), thread: 1 };
+  const second = { ...at(1, 10, 'x='), thread: 1 };
+  accepts(first, { ...second, thread: 2 });
+  accepts({ ...first, call: 2 }, second);
+  accepts({ ...first, outcome: 'unknown' }, second, some('x=1'));
+  assert.match(only(second, first).explanation, 'T1 was called before T0 in the same thread');
+});
+
 strict.run();

@@ -146,7 +146,9 @@ class Explainer {
     const one = this.#history.nameOf(from);
     const other = this.#history.nameOf(to);
     if (kind === REALTIME) {
-      const why = `${one} returned at ${ends.from.return}, before ${other} was called at ${ends.to.call}`;
+      const why = this.#returnedBefore(from, to)
+        ? `${one} returned at ${ends.from.return}, before ${other} was called at ${ends.to.call}`
+        : `${one} was called before ${other} in the same thread`;
       return { kind: 'realtime', ...ends, why };
     }
     const { lists, indexes } = this.#graph;

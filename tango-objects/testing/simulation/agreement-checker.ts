@@ -5,13 +5,14 @@
 import type { Position } from '../../../runtime/log/log-entry.ts';
 import type { CheckpointIndex } from '../../../runtime/objects/base/checkpoint-index.ts';
 import type { RecordOutcome } from '../../../runtime/objects/base/playback-listener.ts';
+import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import type { ObjectId } from '../../../runtime/objects/records/record.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 
 export class AgreementChecker {
   /** Digests by object and position, covering every entry below that position. */
   readonly #digests = new Map<string, number>();
-  /** Digests by object, position and index, taken just after the change at that location. */
+  /** Digests by object, position, index and update, taken just after the change at that location. */
   readonly #changes = new Map<string, number>();
   /** Whether each record committed, by position and index. */
   readonly #verdicts = new Map<string, boolean>();
@@ -26,8 +27,8 @@ export class AgreementChecker {
   }
 
   /** Records the digest of a view that has just applied a change. */
-  recordChange(object: ObjectId, position: Position, index: number, digest: number): void {
-    const place = `object=${object}, position=${position}, index=${index}`;
+  recordChange(object: ObjectId, { position, index, update }: ApplyContext, digest: number): void {
+    const place = `object=${object}, position=${position}, index=${index}, update=${update}`;
     agree(this.#changes, place, digest, 'views change alike');
   }
 

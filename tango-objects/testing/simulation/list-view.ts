@@ -12,6 +12,11 @@ import {
   restoreState,
 } from '../../../runtime/objects/base/object-state.ts';
 import type { ApplyContext, Player } from '../../../runtime/objects/base/player.ts';
+import {
+  SpeculativeContext,
+  type SpeculativePlayer,
+  type Undo,
+} from '../../../runtime/objects/base/undo-scopes.ts';
 import type { ObjectId, Update } from '../../../runtime/objects/records/record.ts';
 import { updateWith } from '../../../runtime/objects/records/record-writer.ts';
 import { encodeKey } from '../../../runtime/objects/values/object-key.ts';
@@ -28,7 +33,7 @@ export interface ListWatcher {
   restored(view: ListView): void;
 }
 
-export class ListView implements Player {
+export class ListView implements Player, SpeculativePlayer {
   readonly object: ObjectId;
   readonly #watcher: ListWatcher;
   #lists = new Map<string, number[]>();
@@ -51,6 +56,31 @@ export class ListView implements Player {
   apply({ bytes, start, end }: Update, at: ApplyContext): void {
     this.#append(bytes.subarray(start, end), at);
     this.#watcher.applied(this, at);
+  }
+
+  get id(): ObjectId {
+    return this.object;
+  }
+
+  /** Every third object behaves like an application's class, which a round cannot read after a change. */
+  get hidesPositions(): boolean {
+    return this.object % 3 > 0;
+  }
+
+  begin(): Undo {
+    const [lists, digest] = [this.#lists, this.#digest];
+    this.#lists = new Map(Array.from(lists, ([key, list]) => [key, [...list]]));
+    return () => {
+      [this.#lists, this.#digest] = [lists, digest];
+    };
+  }
+
+  make(update: Update): void {
+    this.#append(update.bytes.subarray(update.start, update.end), new SpeculativeContext(update));
+  }
+
+  hasEffect(): boolean {
+    return true;
   }
 
   state(): Uint8Array {

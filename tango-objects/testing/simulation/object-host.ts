@@ -27,6 +27,7 @@ import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 import { MinimalLink } from '../support/minimal-link.ts';
 import type { AgreementChecker } from './agreement-checker.ts';
+import { GroupedCalls } from './grouped-calls.ts';
 import { ListView, type ListWatcher } from './list-view.ts';
 
 export const OBJECTS: readonly ObjectId[] = [0, 1, 2].map((i) => FIRST_OBJECT_ID + i);
@@ -43,6 +44,8 @@ export interface ObjectHostOptions {
   /** If true, the client ignores the verdicts that other threads publish. */
   readonly ignoresVerdicts: boolean;
   readonly mark: (name: string) => void;
+  /** Runs a task later, between the steps of the client. */
+  readonly schedule: (task: () => void) => undefined;
   /** Called when an append is acknowledged. */
   readonly acknowledged: (position: Position, text: string) => void;
 }
@@ -56,6 +59,7 @@ export class ObjectHost {
   readonly client: LogClient;
   readonly playback: Playback;
   readonly parts: Views;
+  readonly grouped: GroupedCalls;
   readonly views = new Map<ObjectId, ListView>();
   /** True after the client has written a checkpoint's mark but not yet its record. */
   isBetweenMarkAndRecord = false;
@@ -68,7 +72,10 @@ export class ObjectHost {
     this.client = client;
     this.#options = options;
     this.#watch();
-    const parts = new MinimalLink(client, thread).views(options.compactAt);
+    const link = new MinimalLink(client, thread);
+    link.atTickEnd = options.schedule;
+    const parts = link.views(options.compactAt);
+    this.grouped = new GroupedCalls(parts, options.mark);
     this.parts = parts;
     this.playback = parts.playback;
     // Preload the object names, as if the client had played them from the log.
@@ -85,6 +92,11 @@ export class ObjectHost {
       this.views.set(object, view);
       this.playback.host(object, view);
     }
+  }
+
+  /** Returns the view of an object or, if the client does not host it, an empty view for blind appends. */
+  viewOf(object: ObjectId): ListView {
+    return this.views.get(object) ?? new ListView(object, this.#watcher(''));
   }
 
   /** Plays the log until every view includes all previously acknowledged changes. */
@@ -164,8 +176,7 @@ export class ObjectHost {
   #watcher(restored: string): ListWatcher {
     const { findings, mark } = this.#options;
     return {
-      applied: ({ object, digest }, { position, index }) =>
-        findings.recordChange(object, position, index, digest),
+      applied: ({ object, digest }, at) => findings.recordChange(object, at, digest),
       restored: () => restored !== '' && mark(restored),
     };
   }

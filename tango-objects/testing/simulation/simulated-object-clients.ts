@@ -6,6 +6,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { type Procedure, pause } from '../../../runtime/log/procedure.ts';
 import type { RecordOutcome } from '../../../runtime/objects/base/playback-listener.ts';
+import type { Transaction as RunningTransaction } from '../../../runtime/objects/changes/transaction.ts';
 import {
   type Commit,
   type ObjectId,
@@ -30,12 +31,16 @@ const CHANGE_CHANCE = 0.05;
 /** The minimum and the spread of the padding that makes a change too large for one entry. */
 const LARGE_LEAST = 1100;
 const LARGE_SPREAD = 2000;
+/** The most transactions that a client starts together. */
+const GROUP_MAX = 7;
+const THROWN = new Error('the transaction function throws');
 
 type Step =
   | 'read'
   | 'update'
   | 'large'
   | 'transact'
+  | 'group'
   | 'checkpoint'
   | 'forget'
   | 'compact'
@@ -47,6 +52,7 @@ const STEPS: readonly Step[] = [
   ...Array<Step>(5).fill('update'),
   'large',
   ...Array<Step>(8).fill('transact'),
+  ...Array<Step>(3).fill('group'),
   'checkpoint',
   'forget',
   'compact',
@@ -59,6 +65,7 @@ interface OpenTransaction {
   operations: ListOperation[];
   readonly name: string;
   readonly call: number;
+  thread?: number;
 }
 
 /** The result of running a transaction function. */
@@ -232,6 +239,10 @@ export class SimulatedObjectClients {
         return this.update(client, then, true);
       case 'transact':
         return this.transact(client, then);
+      case 'group':
+        // A second group at the same time causes conflicts.
+        this.#group(random.below(this.#left.length));
+        return this.#group(client, then);
       case 'checkpoint':
         // Another thread may take over the right to checkpoint, and then trim.
         return random.chance(0.5)
@@ -265,6 +276,67 @@ export class SimulatedObjectClients {
       this.#end(logged, outcome.kind === 'done' ? 'ok' : 'fail');
       then();
     });
+  }
+
+  #group(client: number, then = () => {}): void {
+    const count = 2 + this.#random.below(GROUP_MAX - 1);
+    this.#inFlight[client] += count;
+    this.#options.hosts[client].parts.link.atTickEnd(() => {
+      for (let i = 1; i < count; i++) this.#grouped(client);
+      this.#grouped(client, then);
+    });
+  }
+
+  /** Starts a random transaction that the production code commits, in a round if possible. */
+  #grouped(client: number, then = () => {}): void {
+    const host = this.#options.hosts[client];
+    const { sequencer } = host.client.memory;
+    const trimMark = sequencer.trimMark();
+    const logged = this.#begin(`grouped transaction of ${client}`, []);
+    logged.thread = client;
+    const body = (transaction: RunningTransaction): void => {
+      // Each attempt appends new values, so the checker detects any effect of an earlier attempt.
+      logged.operations = this.#readAndAppend(host, transaction);
+      if (transaction.needsCommitOf !== undefined)
+        this.#world.mark('attempt needed an earlier commit');
+      if (this.#random.chance(0.1)) throw THROWN;
+    };
+    host.grouped.transact(body, 1 + this.#random.below(3), (error) => {
+      if (!this.#isAlive(client)) return;
+      this.#inFlight[client]--;
+      if (sequencer.trimMark() > trimMark) this.#world.mark('trim with a group in flight');
+      if (error === THROWN) {
+        // An error is a result too, so the reads that precede the first append must be serializable.
+        const first = logged.operations.findIndex(({ type }) => type === 'append');
+        if (first >= 0) logged.operations.length = first;
+      }
+      const isUnknown = error instanceof TangoError && error.position !== undefined;
+      const isOk = error === undefined || error === THROWN;
+      this.#end(logged, isOk ? 'ok' : isUnknown ? 'unknown' : 'fail');
+      // Check the error in a later event, because the group would catch a failed assertion.
+      if (!isOk)
+        this.#world.schedule(0, () => {
+          if (!(error instanceof TangoError)) throw error;
+          this.#checkError({ kind: 'failed', code: error.code }, true);
+        });
+      then();
+    });
+  }
+
+  #readAndAppend(host: ObjectHost, transaction: RunningTransaction): ListOperation[] {
+    const random = this.#random;
+    return Array.from({ length: 1 + random.below(4) }, () => {
+      const view = host.viewOf(random.pick(OBJECTS));
+      if (host.views.has(view.object) && random.chance(0.6)) {
+        const key = random.chance(0.2) ? undefined : random.pick(KEYS);
+        transaction.read(view, key === undefined ? undefined : encodeKey(key));
+        return readsOf(view, key);
+      }
+      const appended = this.#appended(1 + random.below(2));
+      const padding = random.chance(0.05) ? random.below(LARGE_SPREAD) : 0;
+      transaction.change(view, appendTo(view.object, appended, padding), undefined);
+      return appendsOf(view.object, appended);
+    }).flat();
   }
 
   /**

@@ -206,13 +206,23 @@ class SeedRun {
         knowsAllClasses: isOwner || random.chance(0.7),
         ignoresVerdicts: random.chance(0.3),
         mark: (name) => this.#world.mark(name),
+        schedule: (task) => this.#schedule(index, task),
         acknowledged: (position, text) => this.#invariants.acknowledged(position, text),
       }),
     );
   }
 
+  /** Runs a task between the steps of a client, as its event loop would. */
+  #schedule(client: number, task: () => void): undefined {
+    const id = clientActor(client);
+    const { flight } = this.#log.clients[client];
+    const run = (): void => (flight.isOnStack ? this.#schedule(client, task) : task());
+    this.#world.actAfter(id, 0, () => this.#log.hosted(id)?.within(run));
+  }
+
   #exited(id: number): void {
     const host = this.#hosts[id - clientActor(0)];
+    if (host?.grouped.inFlight > 1) this.#world.mark('client killed with a group in flight');
     if (host?.isBetweenMarkAndRecord) {
       this.#world.mark('checkpointer killed between mark and record');
     }

@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runSeed, runSeeds } from '../../../actors/simulation/simulate-seeds.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
+import { ROUND_EVENTS } from '../support/round-events.ts';
 import { simulateObjects } from './simulated-objects.ts';
 
 const simulation = suite('simulation of objects');
@@ -12,6 +13,11 @@ const SEEDS = amount('SEEDS', { short: 3, long: 500 });
 const SEEDS_FOR_RARE_EVENTS = 500;
 /** The events that a long run must cover for its result to be meaningful. */
 const RARE_EVENTS = [
+  ...ROUND_EVENTS,
+  'round committed at its snapshot',
+  'attempt needed an earlier commit',
+  'client killed with a group in flight',
+  'trim with a group in flight',
   'commit aborted',
   'decided in the slow path',
   'large change',

@@ -9,6 +9,8 @@ import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { KeyedMap } from '../../collections/keyed-map.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import { mapCursor } from '../../map/versioned-entries.ts';
+import { Outbox } from '../../../runtime/objects/changes/outbox.ts';
+import { type RoundEvent, watchRounds } from '../support/round-events.ts';
 import type { Outcome } from './object-client.ts';
 import { failedOutcome, StressClient, type StressClientOptions } from './object-client.ts';
 
@@ -32,6 +34,8 @@ export interface PlannedTransaction {
   readonly nestedThrows?: true;
   /** The transaction function throws at its end. */
   readonly throws?: true;
+  /** What has happened to the thread's rounds since its previous plan. */
+  readonly roundEvents?: readonly RoundEvent[];
 }
 
 /** The list that each operation read, or null for a blind append. Rolled-back operations are omitted. */
@@ -42,6 +46,8 @@ const OTHER_LISTS = 400;
 const CONTENDED_CHANCE = 0.25;
 /** The number of transactions that a lane starts together. */
 export const BURST = 5;
+/** The probability that all transactions of a burst can share a round, and that each is contended then. */
+const GROUPED_CHANCE = 0.5;
 const OPERATIONS_MAX = 4;
 const LIST_LENGTH_MAX = 24;
 const RETRIES_CHANCE = 0.15;
@@ -50,6 +56,9 @@ const NESTED_CHANCE = 0.15;
 const THROWS_CHANCE = 0.04;
 
 const ABANDONED = new Error('the transaction function throws');
+
+const roundEvents: RoundEvent[] = [];
+watchRounds(Outbox.prototype, (event) => roundEvents.push(event));
 
 export class ListClient extends StressClient {
   readonly #map: TangoMap<string, number[]>;
@@ -78,8 +87,12 @@ export class ListClient extends StressClient {
    * machine speed.
    */
   protected async step(): Promise<void> {
-    const contended = this.options.random.chance(CONTENDED_CHANCE);
-    const plans = Array.from({ length: contended ? BURST : 1 }, () => this.#plan(contended));
+    const { random } = this.options;
+    const contended = random.chance(CONTENDED_CHANCE);
+    const isGrouped = contended && random.chance(GROUPED_CHANCE);
+    const plans = Array.from({ length: contended ? BURST : 1 }, () =>
+      isGrouped ? this.#groupedPlan() : this.#plan(contended),
+    );
     await Promise.all(plans.map((plan) => this.#transact(plan)));
   }
 
@@ -92,7 +105,7 @@ export class ListClient extends StressClient {
     const { tango } = this.options;
     const readOnly = how === 'read only';
     await this.perform(
-      plan,
+      { ...plan, roundEvents: roundEvents.splice(0) },
       () => {
         const body = () => this.#body(plan);
         if (how === 'sync') return tango.transactSync(body, { retries });
@@ -100,6 +113,12 @@ export class ListClient extends StressClient {
       },
       transactionOutcome,
     );
+  }
+
+  /** Only async transactions with retries share a round. */
+  #groupedPlan(): PlannedTransaction {
+    const plan = this.#plan(this.options.random.chance(GROUPED_CHANCE));
+    return { ...plan, how: plan.how === 'sync' ? 'async' : plan.how, retries: RETRIES };
   }
 
   #plan(contended: boolean): PlannedTransaction {

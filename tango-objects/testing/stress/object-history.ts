@@ -18,7 +18,13 @@ export function transactionsOf(records: readonly ClientRecord[]): Transaction[] 
     const name = `${describe(plan)} of client ${record.client}`;
     const outer = effective.flatMap((one, i) => operationsOf(one, found?.[i]));
     const times = { call, return: record.return };
-    const transaction: Transaction = { operations: outer, outcome, ...times, name };
+    const transaction: Transaction = {
+      operations: outer,
+      outcome,
+      ...times,
+      name,
+      thread: record.client,
+    };
     if (!nestedThrows) return [transaction];
     const undone = operations.slice(nestedFrom).flatMap((one) => operationsOf(one, undefined));
     const given: Transaction = {

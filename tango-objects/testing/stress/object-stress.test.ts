@@ -10,14 +10,17 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount, IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
-import { type KillStressOptions, killStress } from './kill-stress.ts';
-import { BURST, type PlannedOperation } from './list-client.ts';
+import { ROUND_EVENTS } from '../support/round-events.ts';
+import { type KillStressOptions, killStress, type RoundReport } from './kill-stress.ts';
+import { BURST, type PlannedOperation, type PlannedTransaction } from './list-client.ts';
 import type { ClientRecord } from './object-client.ts';
 import { contentionOf, transactionsOf } from './object-history.ts';
 
 const TRANSACTIONS = amount('TRANSACTIONS', { short: 0, long: 12_000 });
 const REPRO_COMMAND = `SEED=${SEED} TRANSACTIONS=${TRANSACTIONS} node ${process.argv[1]}`;
 const HAS_MANY = TRANSACTIONS > 20_000;
+/** Conflicts within a round depend on timing, so a run without them is followed by another. */
+const RUNS_MAX = 5;
 const MIB = 2 ** 20;
 
 const DEFAULTS: KillStressOptions = {
@@ -35,33 +38,44 @@ const stress = suite('object stress');
   `${TRANSACTIONS} transactions under faults are strictly serializable`,
   () =>
     killStress(DEFAULTS, async (one) => {
-      const report = await one.round('lists', { operations: TRANSACTIONS });
-      const { records, faults, ms } = report;
-      const transactions = transactionsOf(records);
-      const { anomalies, explanation, happened } = checkStrictSerializability(transactions);
-      const { ended, aborted } = contentionOf(records);
-      const outcomes: Record<string, number> = {};
-      for (const { outcome, output } of records) {
-        const name = outcome === 'ok' ? outcome : `${outcome}: ${output ?? 'killed'}`;
-        outcomes[name] = (outcomes[name] ?? 0) + 1;
+      const missing = new Set(ROUND_EVENTS);
+      for (let runs = 0; missing.size > 0 && runs < RUNS_MAX; runs++) {
+        const report = await one.round('lists', { operations: TRANSACTIONS });
+        checkReport(report);
+        for (const { input } of report.records)
+          for (const event of (input as PlannedTransaction).roundEvents ?? [])
+            missing.delete(event);
       }
-      console.log(`  ${REPRO_COMMAND}\n  ${JSON.stringify(faults)}\n  ${JSON.stringify(outcomes)}`);
-      const rate = Math.round((records.length * 1000) / ms);
-      const share = aborted / ended;
-      console.log(
-        `  ${transactions.length} transactions, ${happened} happened, ${rate}/s, ` +
-          `contended: ${ended}, aborted ${(100 * share).toFixed(1)} %`,
-      );
-      assert.equal(anomalies.length, 0, explanation);
-      assert.is(new Set(report.digests).size, 1, 'all views are the same');
-      // A short run may have no conflicts.
-      const isContended = aborted > 0 || !HAS_MANY;
-      assert.ok(isContended && aborted < ended, `some of the contended part abort: ${share}`);
-      const unknown = records.filter(({ outcome }) => outcome === 'unknown').length;
-      const killed = faults.client * DEFAULTS.lanes * BURST;
-      assert.ok(unknown <= killed + records.length / 1000, `few outcomes are unknown: ${unknown}`);
+      assert.equal([...missing], [], 'every event of a round has occurred');
     }),
 );
+
+function checkReport(report: RoundReport): void {
+  const { records, faults, ms } = report;
+  const transactions = transactionsOf(records);
+  const { anomalies, explanation, happened } = checkStrictSerializability(transactions);
+  const { ended, aborted } = contentionOf(records);
+  const outcomes: Record<string, number> = {};
+  for (const { outcome, output } of records) {
+    const name = outcome === 'ok' ? outcome : `${outcome}: ${output ?? 'killed'}`;
+    outcomes[name] = (outcomes[name] ?? 0) + 1;
+  }
+  console.log(`  ${REPRO_COMMAND}\n  ${JSON.stringify(faults)}\n  ${JSON.stringify(outcomes)}`);
+  const rate = Math.round((records.length * 1000) / ms);
+  const share = aborted / ended;
+  console.log(
+    `  ${transactions.length} transactions, ${happened} happened, ${rate}/s, ` +
+      `contended: ${ended}, aborted ${(100 * share).toFixed(1)} %`,
+  );
+  assert.equal(anomalies.length, 0, explanation);
+  assert.is(new Set(report.digests).size, 1, 'all views are the same');
+  // A short run may have no conflicts.
+  const isContended = aborted > 0 || !HAS_MANY;
+  assert.ok(isContended && aborted < ended, `some of the contended part abort: ${share}`);
+  const unknown = records.filter(({ outcome }) => outcome === 'unknown').length;
+  const killed = faults.client * DEFAULTS.lanes * BURST;
+  assert.ok(unknown <= killed + records.length / 1000, `few outcomes are unknown: ${unknown}`);
+}
 
 const RECORD: ClientRecord = { client: 1, call: 10, return: 20, outcome: 'ok', input: {} };
 const PLAN = { contended: true, how: 'async', retries: 0 } as const;

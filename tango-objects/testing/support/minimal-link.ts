@@ -23,8 +23,9 @@ export class MinimalLink implements ViewsLink {
   readonly syncStore = nothing;
   readonly takeWhenDurable = <T>(outcome: Deferred<T>): T => outcome.take();
   readonly timeSliced = <T>(result: Promise<T>): Promise<T> => result;
-  readonly atTickEnd = (task: () => void): undefined => void queueMicrotask(task);
-  readonly inNextTick = this.atTickEnd;
+  /** A simulation replaces `atTickEnd`. */
+  atTickEnd = (task: () => void): undefined => void queueMicrotask(task);
+  readonly inNextTick = (task: () => void): undefined => this.atTickEnd(task);
   onIdle: () => void = nothing;
   /** A test that steps the client manually replaces `kick` and `drive`. */
   kick: () => void = nothing;
