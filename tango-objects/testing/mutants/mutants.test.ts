@@ -7,6 +7,7 @@ import { MONITORING_MUTANTS } from './monitoring-mutants.ts';
 import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 import { REBASE_MUTANTS } from './rebase-mutants.ts';
+import { ROUND_MUTANTS } from './round-mutants.ts';
 import { TRIM_MUTANTS } from './trim-mutants.ts';
 import { UPGRADE_MUTANTS } from './upgrade-mutants.ts';
 import { VERSION_MUTANTS } from './version-mutants.ts';
@@ -14,6 +15,7 @@ import { VERSION_MUTANTS } from './version-mutants.ts';
 const mutants = suite('mutants');
 testMutants(mutants, [
   ...COMMIT_MUTANTS,
+  ...ROUND_MUTANTS,
   ...ANOMALY_MUTANTS,
   ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,

@@ -6,10 +6,10 @@
  */
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { Outbox } from '../../../runtime/objects/changes/outbox.ts';
 import { KeyedMap } from '../../collections/keyed-map.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import { mapCursor } from '../../map/versioned-entries.ts';
-import { Outbox } from '../../../runtime/objects/changes/outbox.ts';
 import { type RoundEvent, watchRounds } from '../support/round-events.ts';
 import type { Outcome } from './object-client.ts';
 import { failedOutcome, StressClient, type StressClientOptions } from './object-client.ts';

@@ -11,7 +11,7 @@ import { pause } from '../../../runtime/log/procedure.ts';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { RecordAppender } from '../../../runtime/objects/checkpoints/record-appender.ts';
 import { CONFLICT_WINDOW } from '../../../runtime/objects/playback/judge.ts';
-import type { BatchRecord } from '../../../runtime/objects/records/record.ts';
+import type { BatchRecord, Commit } from '../../../runtime/objects/records/record.ts';
 import { encodeRecord } from '../../../runtime/objects/records/record-writer.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
@@ -68,6 +68,8 @@ async function assertAllAgree(expected: number, { tango, eager }: Fixture): Prom
     'history, after a client has cached the verdicts',
   );
 }
+
+const round = (...commits: Commit[]) => commits.map((one, i) => ({ ...one, isLinked: i > 0 }));
 
 type Entry = (at: number) => readonly BatchRecord[];
 
@@ -187,6 +189,41 @@ const CASES: readonly (readonly [title: string, sum: number, ...entries: Entry[]
       commitOf(at, readOf(A, 'z'), updateOf(A, 1, 'x'), updateOf(B, 1)),
       commitOf(at, readOf(A, 'x'), updateOf(B, 10)),
     ],
+  ],
+  [
+    'linked commits take effect up to the first conflict with another entry',
+    11,
+    () => [updateOf(A, 1, 'z')],
+    (at) =>
+      round(
+        commitOf(at, readOf(A, 'x'), updateOf(A, 1, 'x'), updateOf(B, 1)),
+        commitOf(at, readOf(A, 'x')),
+        commitOf(at, readOf(A, 'x'), updateOf(B, 10)),
+        commitOf(at, readOf(A, 'z')),
+        commitOf(at, [], updateOf(B, 100)),
+        commitOf(at, readOf(A, 'y'), updateOf(B, 1000)),
+      ),
+  ],
+  [
+    'a commit that is linked to an aborted commit would change what was read',
+    11,
+    () => [updateOf(A, 1, 'z')],
+    (at) =>
+      round(
+        commitOf(at, readOf(A, 'z'), updateOf(A, 1, 'y')),
+        commitOf(at, [], updateOf(A, 1, 'x')),
+      ),
+    (at) => [commitOf(at, readOf(A, 'y'), updateOf(B, 1))],
+    (at) => [commitOf(at, readOf(A, 'x'), updateOf(B, 10))],
+  ],
+  [
+    'the cached verdicts cover many linked commits',
+    20,
+    () => [updateOf(A, 1, 'k20')],
+    (at) =>
+      round(
+        ...Array.from({ length: 30 }, (_, i) => commitOf(at, readOf(A, `k${i}`), updateOf(B, 1))),
+      ),
   ],
   ['nothing was read', 10, () => [updateOf(A, 1)], (at) => [commitOf(at, [], updateOf(B, 10))]],
 ];

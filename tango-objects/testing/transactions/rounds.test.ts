@@ -5,9 +5,11 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import * as assert from 'uvu/assert';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TimeSlice } from '../../../runtime/log/time-slices.ts';
+import { Playback } from '../../../runtime/objects/playback/playback.ts';
+import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
-import type { Tango } from '../../tango.ts';
+import { attach, type Tango } from '../../tango.ts';
 import { atLocation, LOCATIONS, LogLocations } from '../contract/places.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
@@ -146,6 +148,38 @@ const CASES: Record<string, (scene: Scene) => Promise<void>> = {
     assert.is(map.get('last'), 99);
   },
 
+  async 'a transaction without changes runs again if it is outdated, without a conflict'({
+    tango,
+    map,
+    foreign,
+    conflicts,
+  }) {
+    const read: Body = (run) => {
+      if (run === 1) foreign.setSync('x', 1);
+      return map.get('x') ?? fail();
+    };
+    assert.equal(await inOneRound(tango, [increment(map, 'a'), read]), {
+      results: [1, 1],
+      runs: [1, 2],
+    });
+    assert.equal(conflicts, []);
+  },
+
+  async 'a change that a retry makes effective is not lost'({ tango, map, foreign }) {
+    const other = await tango.map('changed by the retry');
+    const retried: Body = (run) => {
+      increment(map, 'x')();
+      (run === 1 ? foreign : other).setSync('x', 10);
+    };
+    await inOneRound(tango, [retried, () => other.clearSync()]);
+    assert.is(other.size, 0);
+  },
+
+  async "a transaction's own changes follow the earlier changes"({ tango, map }) {
+    const second = () => [map.setSync('a', 5), map.get('b'), map.get('a')][2];
+    assert.equal((await inOneRound(tango, [increment(map, 'a'), second])).results, [1, 5]);
+  },
+
   async 'versions and nodes show the positions of earlier transactions'({ tango, map, conflicts }) {
     const nodes = await tango.namespace('nodes');
     const bodies = [
@@ -202,7 +236,9 @@ const CASES: Record<string, (scene: Scene) => Promise<void>> = {
 
 for (const place of LOCATIONS) {
   atLocation(place, test)(`are not noticeable ${place}`, async () => {
-    const [other, tango] = await locations.twoClients(logs, place);
+    // A transaction function may use another client only if both have the same owner.
+    const other = await logs.openWithThreads(await locations.newLog(place));
+    const tango = logs.add(await attach(other.handle, { link: 'mailbox' }));
     for (const [name, check] of Object.entries(CASES)) {
       const [map, foreign] = [
         await tango.map<string, number>(name),
@@ -222,6 +258,61 @@ for (const place of LOCATIONS) {
     }
   });
 }
+
+async function inMemory() {
+  const other = await logs.openWithThreads();
+  const tango = logs.add(await attach(other.handle, { link: 'mailbox' }));
+  const [map, foreign] = [await tango.map('map'), await other.map('map')];
+  return { tango, map, foreign };
+}
+
+inLongRun(test)(
+  'attempts run again if too many changes have been played to validate them',
+  async () => {
+    const { tango, map, foreign } = await inMemory();
+    const retried: Body = (run) => {
+      map.setSync('a', map.has('x'));
+      if (run === 1) foreign.setSync('x', new Uint8Array(5e6));
+    };
+    assert.equal((await inOneRound(tango, [retried, () => map.has('x')])).results, [
+      undefined,
+      true,
+    ]);
+  },
+);
+
+inLongRun(test)('later transactions see a retry that has not been played', async () => {
+  const { tango, map, foreign } = await inMemory();
+  const retried: Body = (run) => {
+    // The retry reads nothing, so it needs no verdict. A large change prevents playback within the append.
+    if (run === 1) map.setSync('a', map.has('x'));
+    else map.setSync('b', 1);
+    foreign.setSync('x', new Uint8Array(2e6));
+  };
+  assert.equal((await inOneRound(tango, [retried, () => map.get('b')])).results, [undefined, 1]);
+  await map.set('b', 0);
+  await inOneRound(tango, [retried, () => map.setSync('copy', map.get('b'))]);
+  assert.is(map.get('copy'), 1);
+});
+
+test('a call that is made while a round catches up sees the changes before it', async () => {
+  const { tango, map, foreign } = await inMemory();
+  const read = () => tango.transact(() => map.get('x'));
+  let late: Promise<unknown> | undefined;
+  const beforeRound = (): void => {
+    foreign.setSync('x', 1);
+    const { tryPlayTo } = Playback.prototype;
+    Playback.prototype.tryPlayTo = function (end) {
+      Playback.prototype.tryPlayTo = tryPlayTo;
+      const hasPlayed = this.tryPlayTo(end);
+      foreign.setSync('x', 2);
+      late = read();
+      return hasPlayed;
+    };
+  };
+  await Promise.all([map.set('x', 0), tango.transact(beforeRound, { retries: 0 }), read(), read()]);
+  assert.is(await late, 2);
+});
 
 test('at the data limit, only the transaction that exceeds it fails', async () => {
   const tango = await logs.openWithThreads({ link: 'mailbox', logBytes: 2 ** 21 });
