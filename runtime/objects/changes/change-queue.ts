@@ -15,7 +15,7 @@ export type Outcome = RecordOutcome | undefined;
 
 /** Receives the outcome of a change. Several changes may share a completion, so it gets their `index`. */
 export interface ChangeCompletion {
-  /** @param position The position of the entry. It is given at least if the change has asked for its outcome. */
+  /** @param position The position of the entry, at least if the change has asked for its outcome. */
   done(outcome: Outcome, index?: number, position?: Position): void;
   failed(error: unknown, index?: number): void;
 }

@@ -72,6 +72,7 @@ const anyRead = fc.record(
 const anyCommit = fc.record(
   {
     kind: fc.constant(RecordKind.COMMIT),
+    isLinked: fc.boolean(),
     snapshot: fc.maxSafeNat(),
     reads: fc.array(anyRead, { maxLength: 4 }),
     updates: fc.array(anyUpdate, { maxLength: 3 }),
