@@ -24,7 +24,7 @@ import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
  */
 export class TangoCounter extends ReplicatedObject<number> {
   static readonly typeName: string = 'counter';
-  /** @internal */
+  /** @internal Lets a round of transactions read its own changes. */
   static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Change feeds report an operation as the number that was added. */

@@ -89,7 +89,7 @@ class OutOfBounds {
  */
 export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'list';
-  /** @internal */
+  /** @internal Lets a round of transactions read its own changes. */
   static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Converts a stored operation into the form that change feeds report. */
@@ -314,6 +314,9 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   protected apply(operation: Operation<T>): unknown {
     OPERATIONS.check(operation);
+    // After a speculative removal, an append may reach any index.
+    const isRemoval = operation[0] === CLEAR || operation[0] === DELETE;
+    if (isRemoval && Number.isFinite(this.#speculativeFrom)) this.#speculativeFrom = 0;
     switch (operation[0]) {
       case APPEND:
         for (let i = 1; i < operation.length; i++) this.#elements.push(toStored(operation[i] as T));
@@ -443,12 +446,13 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   #readSlice(start: number, end: number | undefined): void {
     if (!this.#binding.isInBody()) return this.ready();
     this.ready(start < 0 || end === undefined || end < 0 ? END : start);
+    // Read the end FIRST: that may reveal the appends of earlier transactions (protocol.md#rounds).
+    if ((end ?? 0) > Math.min(this.#elements.length, this.#speculativeFrom)) this.ready(END);
     const { length } = this.#elements;
     const from = clampIndex(start, length);
     const to = clampIndex(end ?? length, length);
     if (to - from > SLICE_KEYS_MAX) return this.ready();
     for (let index = from; index < to; index++) this.ready(index);
-    if ((end ?? length) > Math.min(length, this.#speculativeFrom)) this.ready(END);
   }
 }
 

@@ -4,8 +4,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray } from '../../common/unknown-format.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState } from '../../runtime/objects/base/object-state.ts';
-import type { ApplyContext } from '../../runtime/objects/base/player.ts';
-import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
+import { type ApplyContext, HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
 import { GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isSameLocation } from '../../runtime/objects/records/log-reference.ts';
@@ -42,7 +41,7 @@ export class TangoLogMap<K = unknown, V = unknown, I extends string = string> ex
   I
 > {
   static readonly typeName: string = 'log-map';
-  /** @internal */
+  /** @internal Lets a round of transactions read its own changes. */
   static readonly [HIDES_POSITIONS]?: true = true;
 
   /** @internal Use `tango.map` with `values: 'log'`. */

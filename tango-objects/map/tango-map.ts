@@ -31,7 +31,7 @@ export class TangoMap<K = unknown, V = unknown, I extends string = string> exten
   I
 > {
   static readonly typeName: string = 'map';
-  /** @internal */
+  /** @internal Lets a round of transactions read its own changes. */
   static readonly [HIDES_POSITIONS]?: true = true;
 
   /** @internal Use `tango.map`. */

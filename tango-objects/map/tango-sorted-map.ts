@@ -69,7 +69,7 @@ export class TangoSortedMap<
   I extends string = string,
 > extends ReplicatedMap<K, V, I> {
   static readonly typeName: string = 'sorted-map';
-  /** @internal */
+  /** @internal Lets a round of transactions read its own changes. */
   static readonly [HIDES_POSITIONS]?: true = true;
   readonly #time: ObjectBinding['time'];
 

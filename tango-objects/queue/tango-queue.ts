@@ -71,7 +71,7 @@ type Shifted<T> = Stored<T> | typeof EMPTY;
  */
 export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'queue';
-  /** @internal */
+  /** @internal Lets a round of transactions read its own changes. */
   static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Converts a stored operation into the form that change feeds report. */

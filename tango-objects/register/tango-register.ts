@@ -21,7 +21,7 @@ type Operation<T> = readonly [value: T] | readonly [value: T, expected: T | unde
  */
 export class TangoRegister<T = unknown> extends ReplicatedObject<Operation<T>> {
   static readonly typeName: string = 'register';
-  /** @internal */
+  /** @internal Lets a round of transactions read its own changes. */
   static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Converts a stored operation into the form that change feeds report. */

@@ -48,7 +48,7 @@ type Operation<T> = readonly [typeof ADD | typeof DELETE, value: T] | readonly [
  */
 export class TangoSet<T = unknown> extends SlicedObject<Operation<T>> {
   static readonly typeName: string = 'set';
-  /** @internal */
+  /** @internal Lets a round of transactions read its own changes. */
   static readonly [HIDES_POSITIONS]?: true = true;
 
   /** Converts a stored operation into the form that change feeds report. */

@@ -20,7 +20,8 @@ export interface Player {
   /**
    * Whether readers cannot tell a speculative change from a committed one, and undo scopes can be nested.
    * A transaction may then read the uncommitted changes of earlier ones. A class declares this with the
-   * static property HIDES_POSITIONS, which its subclasses do not inherit.
+   * static property HIDES_POSITIONS, which its subclasses do not inherit. The keys of its reads must cover
+   * every speculative change that they see.
    */
   readonly hidesPositions?: boolean;
   /** The incarnation of the thread whose change was played last. Undefined after a checkpoint is loaded. */

@@ -17,7 +17,6 @@ import { PlayedEntries } from '../playback/played-entries.ts';
 import { Deferred, type Position, TimeSlice } from '../records/log.ts';
 import {
   type Commit,
-  isRelocation,
   type ObjectId,
   type Read,
   RecordKind,
@@ -58,6 +57,7 @@ export type AttemptEnd = Pick<Attempt<unknown>, 'status' | 'result' | 'error'>;
 
 interface Member {
   readonly attempt: Attempt<unknown>;
+  readonly signal: AbortSignal | undefined;
   /** What the attempt's outcome depends on. */
   readonly reads: readonly Read[];
   /** False once the attempt is known not to take effect. */
@@ -115,6 +115,8 @@ export class TransactionRound {
     const earlier = new EarlierChanges();
     const members = this.#members;
     let bytes = 0;
+    // This starts the slice.
+    slice.isOver();
     try {
       for (const call of this.#waiting.calls()) {
         if (members.length === 0) this.#generation = call.generation;
@@ -126,7 +128,12 @@ export class TransactionRound {
           return attempt.abandon();
         }
         const reads = record?.reads ?? transaction.readsAndChangedKeys();
-        members.push({ attempt, reads, isValid: status !== 'trimmed' });
+        members.push({
+          attempt,
+          signal: call.checked.signal,
+          reads,
+          isValid: status !== 'trimmed',
+        });
         if (record !== undefined) {
           bytes += transaction.bytes;
           if (record.updates.some(this.#endsRound)) return;
@@ -142,18 +149,22 @@ export class TransactionRound {
   /** Whether later functions should run only after this update has been committed. */
   readonly #endsRound = (update: Update): boolean => {
     const { object, keys } = update;
-    // A drop, a rename or a new class version affects calls that do not read it.
-    if (object === DIRECTORY_ID || isRelocation(update)) return true;
+    // A drop or a rename affects calls that do not read it.
+    if (object === DIRECTORY_ID) return true;
     if (this.#waiting.serialObjects.has(object)) return true;
-    return keys.length === 0 && !this.#context.playback.players.get(object)?.hidesPositions;
+    const { client, playback } = this.#context;
+    if (playback.players.get(object)?.hidesPositions) return false;
+    // A shared store accepts that the next function runs twice if it reads one of these keys.
+    return keys.length === 0 || !client.usesFastPath;
   };
 
   *#retryFirst(): CallSteps<void> {
-    const { attempt } = this.#members.shift() as Member;
+    const { attempt, signal } = this.#members.shift() as Member;
     this.#isCurrent = false;
+    const isCancelled = signal?.aborted && attempt.status === 'pending';
     attempt.abandon();
-    // An attempt without changes has no conflicts, so it does not count against `retries`.
-    const counts = attempt.record !== undefined || attempt.status === 'trimmed';
+    // An attempt that is cancelled or has no changes is not a conflict, and does not count against `retries`.
+    const counts = (attempt.record !== undefined && !isCancelled) || attempt.status === 'trimmed';
     yield* this.#waiting.commitFirst(counts ? attempt : undefined);
     this.#revalidate();
   }
@@ -234,7 +245,7 @@ export class TransactionRound {
     const changed = this.#played.takeChanges(this.#positions);
     const isOutdated = ({ object, key }: Read): boolean => changed?.affects(object, key) ?? true;
     for (const member of this.#members) {
-      member.isValid &&= !member.reads.some(isOutdated);
+      member.isValid &&= !member.signal?.aborted && !member.reads.some(isOutdated);
       if (!member.isValid) changed?.addAll(member.attempt.record?.updates ?? []);
     }
     this.#snapshot = Math.max(this.#snapshot, this.#context.playback.position);

@@ -16,7 +16,12 @@ import { OBJECT_BYTES } from '../base/state-growth.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { dataLimitError } from '../records/change-errors.ts';
 import { describeSizes, type LogClient, type Procedure, pause } from '../records/log.ts';
-import { BATCH_HEADER_BYTES, type ObjectId, type ObjectRecord } from '../records/record.ts';
+import {
+  BATCH_HEADER_BYTES,
+  isLinked,
+  type ObjectId,
+  type ObjectRecord,
+} from '../records/record.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { Compaction } from './compaction.ts';
 import { expireDue } from './due-entries.ts';
@@ -115,6 +120,8 @@ export class DataQuota {
     const reserveError = spaceError && this.#reserveError(allowedBytes);
     let entryBytes = client.space.footprint(BATCH_HEADER_BYTES, 1);
     for (const [i, change] of changes.entries()) {
+      // The outbox does not append the commits that are linked to a rejected commit.
+      if (isLinked(change.record) && rejections.has(changes[i - 1])) break;
       if (rejections.has(change)) continue;
       const rejection =
         growths[i].bytes >= 0 ? spaceError : !growths[i].hasBulkRemoval && reserveError;

@@ -196,7 +196,13 @@ export const ROUND_MUTANTS: readonly Mutant[] = [
     what: 'every object shows the uncommitted changes of a round',
     file: TRANSACTION,
     edits: [['if (player.hidesPositions)', 'if (true)']],
-    seenBy: IN_MEMORY,
+    seenBy: [ROUNDS, 'shared directory'],
+  },
+  {
+    what: 'a read of a list misses an uncommitted append after a removal',
+    file: 'tango-objects/list/tango-list',
+    edits: [['if (isRemoval &&', 'if (false &&']],
+    seenBy: [ROUNDS, 'random'],
   },
   {
     what: 'a round continues after a change of the directory or of a whole object',

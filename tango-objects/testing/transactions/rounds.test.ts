@@ -2,11 +2,12 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TimeSlice } from '../../../runtime/log/time-slices.ts';
 import { Playback } from '../../../runtime/objects/playback/playback.ts';
-import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import { attach, type Tango } from '../../tango.ts';
@@ -207,6 +208,40 @@ const CASES: Record<string, (scene: Scene) => Promise<void>> = {
     assert.is(all[34].get()?.length, 2e6 + 34);
   },
 
+  async 'a slice depends on the elements that earlier transactions have appended'({
+    tango,
+    map,
+    foreign,
+  }) {
+    const list = await tango.list('sliced');
+    await list.push('a');
+    const retried: Body = (run) => {
+      increment(map, 'x')();
+      if (run === 1) foreign.setSync('x', 10);
+      else list.setSync(1, 'c');
+    };
+    const { results } = await inOneRound(tango, [
+      () => list.appendSync('b'),
+      retried,
+      () => list.slice(0, 2),
+    ]);
+    assert.equal(results[2], ['a', 'c']);
+  },
+
+  async 'a signal cancels a transaction that waits for a retry'({
+    tango,
+    map,
+    foreign,
+    conflicts,
+  }) {
+    const stop = new AbortController();
+    const retried = () => (increment(map, 'x')() === 1 ? foreign.setSync('x', 10) : stop.abort());
+    const earlier = [map.set('a', 1), tango.transact(retried)];
+    const code = await codeOf(() => tango.transact(increment(map, 'a'), { signal: stop.signal }));
+    await Promise.all(earlier);
+    assert.equal([code, map.get('a'), conflicts], ['ERR_ABORTED', 1, [1]]);
+  },
+
   async 'a drop and an aborted signal affect the later calls'({ tango, map }) {
     const stop = new AbortController();
     const calls = [
@@ -312,6 +347,67 @@ test('a call that is made while a round catches up sees the changes before it', 
   };
   await Promise.all([map.set('x', 0), tango.transact(beforeRound, { retries: 0 }), read(), read()]);
   assert.is(await late, 2);
+});
+
+/** Returns, for each type, calls that take a small number and a unique value. */
+async function callsOn(tango: Tango): Promise<((n: number, value: number) => unknown)[][]> {
+  const [list, queue] = [await tango.list('list'), await tango.queue('queue')];
+  const map = await tango.sortedMap<number, number>('sorted', { indexes: { odd: (v) => v % 2 } });
+  return [
+    [(_, v) => list.appendSync(v), () => list.clearSync(), (n) => list.at(n - 1)],
+    [
+      (_, v) => list.appendSync(v),
+      (n, v) => list.setSync(n, v),
+      (n) => list.deleteSync(n),
+      (n) => list.slice(0, n),
+    ],
+    [
+      (_, v) => queue.pushSync(v),
+      () => queue.shiftSync(),
+      () => queue.peek(),
+      () => queue.clearSync(),
+    ],
+    [
+      (n, v) => map.setSync(n, v),
+      (n) => map.deleteSync(n),
+      (n) => map.floor(n),
+      (n) => map.clearSync({ gte: n }),
+      (n) => map.find('odd', n),
+    ],
+  ];
+}
+
+test(`random rounds with retries give the results of serial calls, SEED=${SEED}`, async () => {
+  const { tango, map, foreign } = await inMemory();
+  const serial = await logs.open();
+  const [calls, serialCalls] = [await callsOn(tango), await callsOn(serial)];
+  const step = fc.tuple(fc.nat(59), fc.nat(2), fc.nat());
+  const plan = fc.record({ first: step, retry: fc.option(step, { freq: 2 }) });
+  const numRuns = amount('RUNS', { short: 40, long: 400 });
+  const rounds = fc.sample(fc.array(plan, { minLength: 8, maxLength: 8 }), { seed: SEED, numRuns });
+  for (const [round, plans] of rounds.entries()) {
+    const perform = (all: typeof calls, [call, n, value]: number[]): unknown => {
+      const ofType = all[round % all.length];
+      return ofType[call % ofType.length](n, value);
+    };
+    const bodies = plans.map(
+      ({ first, retry }, i): Body =>
+        (run) => {
+          if (retry === null || run > 1) return perform(calls, retry ?? first);
+          map.setSync(i, map.has(i));
+          foreign.setSync(i, 0);
+          try {
+            return perform(calls, first);
+          } catch {
+            return 'the retry follows';
+          }
+        },
+    );
+    const expected = plans.map(({ first, retry }) =>
+      serial.transact(() => perform(serialCalls, retry ?? first)).catch(({ code }) => code),
+    );
+    assert.equal((await inOneRound(tango, bodies)).results, await Promise.all(expected));
+  }
 });
 
 test('at the data limit, only the transaction that exceeds it fails', async () => {
