@@ -301,7 +301,7 @@ export class SimulatedObjectClients {
         this.#world.mark('attempt needed an earlier commit');
       if (this.#random.chance(0.1)) throw THROWN;
     };
-    host.grouped.transact(body, 1 + this.#random.below(3), (error) => {
+    host.grouped.transact(body, 3 + this.#random.below(3), (error) => {
       if (!this.#isAlive(client)) return;
       this.#inFlight[client]--;
       if (sequencer.trimMark() > trimMark) this.#world.mark('trim with a group in flight');
