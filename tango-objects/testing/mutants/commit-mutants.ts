@@ -62,8 +62,14 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a read of a key conflicts with any key',
     file: READ_SET,
-    edits: [['keys.includes(key)', 'true']],
+    edits: [['keys.some((key) => read.has(key))', 'true']],
     seenBy: [COMMITS, 'one of many keys'],
+  },
+  {
+    what: 'a read of a key in a small read set conflicts with any key',
+    file: READ_SET,
+    edits: [['keys.includes(key)', 'true']],
+    seenBy: ['runtime/objects/records/read-set'],
   },
   {
     what: 'the fast decision ignores earlier records in the same entry',
