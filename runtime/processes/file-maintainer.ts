@@ -9,6 +9,7 @@
  *
  * It keeps no state that matters, so a replacement simply starts again.
  */
+
 import type { Actor, ActorContext } from '../../actors/actor.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import type { HostedActors } from '../../actors/actor-thread.ts';
@@ -29,6 +30,7 @@ import { FileUpkeep } from '../store/file-upkeep.ts';
 import { FileVacuum } from '../store/file-vacuum.ts';
 import { type SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { evict } from '../store/window.ts';
+import { isCheckpointInProgress } from './checkpoint-space.ts';
 import type { PageLock } from './page-lock.ts';
 import { SharedFileClient } from './shared-file-client.ts';
 import { openStoreAccess, type SharedStoreLocation, type StoreAccess } from './store-access.ts';
@@ -362,7 +364,9 @@ class StoreSpace {
   /** Keeps half a segment free, or the reserve for deletions or the largest entry if that is more. */
   #grow(writer: SegmentWriter): SegmentWriter {
     const { segmentBytes, entryBytesMax } = this.#access.store.shape;
-    const wanted = Math.max(segmentBytes / 2, this.#client.space.reserveBytes, entryBytesMax);
+    // During a checkpoint, want as much as CheckpointSpace, so that both find a quota at the same time.
+    const ahead = isCheckpointInProgress(this.#client) ? segmentBytes : segmentBytes / 2;
+    const wanted = Math.max(ahead, this.#client.space.reserveBytes, entryBytesMax);
     const grow = (): void => this.#access.growTo(writer.bytes + segmentBytes);
     if (!this.#upkeep.tryGrow(writer, wanted, grow)) return writer;
     this.#listed = undefined;

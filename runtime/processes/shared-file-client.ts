@@ -42,6 +42,7 @@ import { BatchCursor } from '../store/batch-cursor.ts';
 import { earlierVersionError } from '../store/directory-holder.ts';
 import { isFailedSync, isFull } from '../store/file-system.ts';
 import { StoreReplaced } from '../store/segment-writer.ts';
+import { CheckpointSpace } from './checkpoint-space.ts';
 import { FileLock } from './file-lock.ts';
 import { BRIEF_MS, type PageLock } from './page-lock.ts';
 import { currentSessionState } from './process-liveness.ts';
@@ -64,6 +65,7 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
   readonly #lock: FileLock;
   readonly #watcher: StoreWatcher;
   readonly #queue: AppendQueue;
+  readonly #checkpointSpace: CheckpointSpace;
   readonly #streamHeaders: Int32Array;
   #hasJoined = false;
   #isSyncing = false;
@@ -89,6 +91,7 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
       isCurrentFile,
       now: () => client.context.now(),
     });
+    this.#checkpointSpace = new CheckpointSpace(client, this.writer);
     this.#follower = new StoreFollower(client, cursor, () => this.#syncTrim());
     this.#lock = new FileLock(client, access, this);
     this.#watcher = new StoreWatcher(access, memory.views, () => this.trySync());
@@ -374,6 +377,12 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     const follower = this.#follower;
     const position = cursor.mark;
     this.#checkFollowed();
+    try {
+      // The parts of the checkpoint itself belong to no stream.
+      if (streams.length > 0) this.#checkpointSpace.beforeChange(cursor.segmentIndex);
+    } catch (error) {
+      throw this.failure(error, 'nothing was changed');
+    }
     // Take the sequencer's lock BEFORE the write, so that nothing can prevent applying the entry afterwards.
     if (!follower.tryLock()) return DECLINED;
     let isIntact = true;

@@ -161,4 +161,19 @@ for (const processes of [false, true]) {
   }
 }
 
+test('a shared store leaves space for its checkpoint although the maintainer is late', () => {
+  const program = `setQuota(24);
+    const tango = await open(options);
+    const map = await tango.map('m');
+    await tango.actorStats();
+    const stalled = tango.stall('journal', 3000);
+    await setTimeout(100);
+    // The changes of one tick outrun the checkpoint that they make due.
+    await burst(500, (n) => retried(() => map.set(n % 20, value)));
+    await stalled;
+    console.log(map.size);
+    await tango.close();`;
+  assert.equal(run(program, { processes: true }), ['20']);
+});
+
 quota.run();
