@@ -133,19 +133,18 @@ groups('the groups of two logs lose no update', async () => {
   assert.equal(new Set(maps[0].values()), new Set([40]));
 });
 
-groups('a group that loses rounds repeatedly commits each transaction once', async () => {
+groups('a round that loses its position runs and commits each transaction once', async () => {
   const map = await first.map<number, number>('lost');
-  let [rounds, lost] = [0, 0];
-  for (; lost < 3 && rounds < 100; rounds++) {
+  const rounds = 3;
+  for (let round = 0; round < rounds; round++) {
     let runs = 0;
     const interrupted = (n = 0): number => {
       if (++runs === CALLS / 2) second.log.appendSync(new Uint8Array(1));
       return n + 1;
     };
     await Promise.all(times((key) => map.update(key, interrupted)));
-    if (runs > CALLS + 1) lost++;
+    assert.is(runs, CALLS);
   }
-  assert.is(lost, 3);
   assert.equal(new Set(map.values()), new Set([rounds]));
 });
 
