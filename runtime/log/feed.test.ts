@@ -17,6 +17,7 @@ function busyClient(): LogClient {
   const arrivals = new Arrivals(new ViewTable(allocateViewTable(1)));
   return {
     tail: () => tail++,
+    trySync: () => true,
     arrivals,
     memory,
     context: { now: () => 0 },

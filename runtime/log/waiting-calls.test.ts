@@ -22,7 +22,12 @@ async function waiting(hasOtherConditions = false) {
   };
   const memory = { sequencer: { nextCandidate, rejectReason: () => 0 } };
   const clock = { ms: 0, now: () => clock.ms };
-  const client = { arrivals: new Arrivals(table), memory, context: clock } as unknown as LogClient;
+  const client = {
+    arrivals: new Arrivals(table),
+    memory,
+    context: clock,
+    trySync: () => true,
+  } as unknown as LogClient;
   const calls = new WaitingCalls(client, {
     end: () => log.length,
     prepare: async () => {},
