@@ -27,16 +27,20 @@ interface Footer {
   readonly shapes: string[][] | undefined;
 }
 
+type FoundShapes = Pick<Footer, 'shapesAt' | 'shapes'>;
+
 export function readTableEnd({ bytes, verified, aroundEnd = [] }: StateRemains): TableEnd {
   const state = bufferOf(bytes);
   const footerAt = state.length - layout.FOOTER_BYTES;
-  const footer = footerIn(state, footerAt, footerAt) ?? searchFooter(aroundEnd, footerAt);
+  const stored = footerIn(state, footerAt, footerAt) ?? searchFooter(aroundEnd, footerAt);
+  const found = stored?.shapes === undefined ? searchShapes(state, footerAt) : undefined;
+  const footer = (found && inferFooter(state, found)) ?? stored;
   const { size = -1, startsAt = 0 } = footer ?? {};
   const starts = new Uint32Array(size + 1).map(
     (_, i) => ENTRIES_AT + state.readUInt32LE(startsAt + 4 * i),
   );
   if (footer?.shapes === undefined) {
-    const shapes = searchShapes(state, footerAt);
+    const shapes = found?.shapes ?? [];
     return { entriesEnd: state.length, starts, shapes, areShapesVerified: false };
   }
   const unverified = without([{ start: footer.shapesAt, end: state.length }], verified);
@@ -72,12 +76,27 @@ function searchFooter(areas: readonly Uint8Array[], footerAt: number): Footer | 
 }
 
 /** Returns the longest list of shapes that ends at a damaged footer. */
-function searchShapes(state: Buffer, footerAt: number): string[][] {
+function searchShapes(state: Buffer, footerAt: number): FoundShapes | undefined {
   for (let at = Math.max(0, footerAt - SHAPES_BYTES_MAX); at < footerAt; at++) {
     const shapes = shapesIn(state, at, footerAt);
-    if (shapes !== undefined) return shapes;
+    if (shapes !== undefined) return { shapesAt: at, shapes };
   }
-  return [];
+  return undefined;
+}
+
+/** Replaces a lost footer: finds the number of entries for which intact offsets precede the slots. */
+function inferFooter(state: Buffer, found: FoundShapes): Footer | undefined {
+  for (let size = 1; ; size++) {
+    const startsAt = found.shapesAt - 4 * (size + 1 + layout.slotCount(size));
+    const boundsAt = startsAt - 16 * layout.blockCount(size);
+    if (boundsAt < ENTRIES_AT) return undefined;
+    const startOf = (entry: number): number => state.readUInt32LE(startsAt + 4 * entry);
+    const padding = boundsAt - ENTRIES_AT - startOf(size);
+    if (startOf(0) !== 0 || padding < 0 || padding >= 8) continue;
+    let ascending = 0;
+    while (ascending < size && startOf(ascending) < startOf(ascending + 1)) ascending++;
+    if (ascending === size) return { size, boundsAt, startsAt, ...found };
+  }
 }
 
 /** Returns true at an array that is empty or begins with an array. It spares a search most decoding. */
