@@ -52,7 +52,10 @@ for (const kind of ['map', 'sortedMap'] as const) {
     const values = sampleValues();
     const expected = new Map(KEYS.map((key, i) => [key, values[i % values.length]]));
     const versions = KEYS.map((key) => reader.versionOf(key));
-    await map.delete('k0');
+    map.deleteSync('k0');
+    map.setSync('k0', {});
+    // Check at once, before an automatic checkpoint can give the reader a new table.
+    if (kind === 'map') assert.is([...reader.keys()].at(-1), 'k0');
     for (const [key, value] of expected) await map.set(key, value);
     const check = (view: typeof map): void => {
       for (const [i, key] of KEYS.entries()) {
