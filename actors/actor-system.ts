@@ -19,7 +19,7 @@ import { type LogBuffers, type LogMemory, retireChunksOf } from './log-memory.ts
 import { journalThread } from './placement.ts';
 import { bundledError, isMissingModule, startThread } from './start-thread.ts';
 
-/** Actors allocate only short-lived objects. V8's default would grow to 32 MiB in a busy thread. */
+/** Actors allocate only short-lived objects. With V8's default, this space grows in a busy thread. */
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 };
 
 /** A thread that takes longer than this to stop is terminated. The journal's thread has no such limit. */

@@ -256,7 +256,7 @@ export class SharedStore {
 
   /** Enters the roster and sets `location`. Returns false if another thread is testing the chosen number. */
   #tryEnter(options: LogOptions, last: Pick<FoundBatch, 'threads' | 'trimMark'>): boolean {
-    // Write the record BEFORE entering, so that no process reads that of an earlier holder of the number.
+    // Write the record BEFORE entering, so that no process reads the record of the number's last holder.
     const location = this.#writeFirstRecord(options, last);
     if (this.#lock.roster.tryEnter(location.process, location.directoryId)) {
       this.location = location;
