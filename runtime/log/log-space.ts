@@ -156,6 +156,15 @@ export class LogSpace {
     return this.#client.memory.usage.bytesSince(position) + this.pending;
   }
 
+  /**
+   * Like used(), but rounds up. used() can be one step too low. In a reopened store it can miss a segment
+   * more, because only the total of each segment is known (window.ts).
+   */
+  usedAtMost(position: number): number {
+    const { usage, sharedFile } = this.#client.memory;
+    return Math.min(this.used(0), this.used(position) + usage.step + sharedFile.segmentBytes);
+  }
+
   /** Returns the free bytes in memory or on disk, regardless of the limit. */
   free(): number {
     const { memory, map } = this.#client;
