@@ -63,6 +63,18 @@ simulation(`satisfies all invariants in ${SEEDS} seeds`, () => {
   console.log(`${report.seeds} seeds`);
 });
 
+simulation('accepts the stale view of an owner that cannot catch up on a full log', () => {
+  assert.not.throws(() =>
+    runSeed(560_084, {
+      ...run,
+      run: (seed, createSimulation) => {
+        simulateObjects(seed, createSimulation);
+        return undefined;
+      },
+    }),
+  );
+});
+
 simulation('is deterministic for a given seed', () => {
   for (let seed = 1; seed <= (IS_LONG ? 10 : 2); seed++) {
     const [first, second] = [0, 1].map(() => {
