@@ -11,6 +11,7 @@ import { MemoryCluster } from '../../../runtime/cluster/testing/memory-cluster.t
 import type { MemoryLog } from '../../../runtime/cluster/testing/memory-log.ts';
 import { openInThread } from '../../../runtime/testing/in-thread-log.ts';
 import { amount, seedsOf } from '../../../shared-memory/testing/amounts.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 import { Tango } from '../../tango.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
 import { historyOf, ListTransactions, type Note } from './list-transactions.ts';
@@ -63,6 +64,20 @@ async function digestOf(tango: Tango): Promise<string> {
   return JSON.stringify([...map]);
 }
 
+/**
+ * Checks that one sync() reaches every entry that any process had, and that the tails become equal. They can
+ * differ at first, because an automatic checkpoint may still be appending.
+ */
+async function checkTails(processes: readonly Process[]): Promise<void> {
+  const tails = (): number[] => processes.map(({ tango }) => tango.log.tailSync());
+  await until('equal tails', async () => {
+    const highest = Math.max(...tails());
+    await Promise.all(processes.map(({ tango }) => tango.sync()));
+    assert.ok(Math.min(...tails()) >= highest, `sync() reaches ${highest}: tails=${tails()}`);
+    return new Set(tails()).size === 1;
+  });
+}
+
 async function run(seed: number): Promise<void> {
   const random = new Random(seed);
   const lossRate = random.chance(0.5) ? 0.05 : 0;
@@ -82,8 +97,7 @@ async function run(seed: number): Promise<void> {
     assert.ok(happened > history.length / 2, 'most of them take place');
     const digests = await Promise.all(processes.map(({ tango }) => digestOf(tango)));
     assert.is(new Set(digests).size, 1, 'all have the same');
-    await Promise.all(processes.map(({ tango }) => tango.sync()));
-    assert.is(new Set(processes.map(({ tango }) => tango.log.tailSync())).size, 1);
+    await checkTails(processes);
   } finally {
     for (const { tango } of processes) await tango.close();
   }
