@@ -13,7 +13,7 @@ const SHORT_S = 20;
 const RERUN_HINT = /\b(?:again with|repeat with|repeat): +(.+)/g;
 /** The environment variables that the runner or the scripts in .ci/ set, and that change what a file does. */
 const SETTINGS = [
-  /^(?:FIRST_SEED|SAMPLE_SEED|SEED|LONG|SAMPLE|SHARE|SUITES|PAGES|PEERS)$/,
+  /^(?:FIRST_SEED|SAMPLE_SEED|SEED|LONG|SAMPLE|SHARE|SUITES|PAGES|PEERS|RUNNERS)$/,
   /^(?:WINE\w+|WINDOWS_NODE|TANGOLOG_(?:BUN|REDIS))$/,
 ];
 const LOCATION = /((?:file:\/\/)?\/[^\s()]+\.js):(\d+):(\d+)/g;
@@ -27,15 +27,21 @@ export function printFile({ file, passed, failed, seconds, cpuS, problems }: Tes
   for (const problem of problems) console.log(`      ${problem}`);
 }
 
-/** Prints the summary. Returns true if at least one test passed and none failed. */
-export function printSummary(reports: readonly TestFileReport[]): boolean {
+/**
+ * Prints the summary. Returns true if at least one test passed and none failed.
+ * @param flags The runner's flags in the command that repeats a failed file.
+ */
+export function printSummary(
+  reports: readonly TestFileReport[],
+  flags: readonly string[],
+): boolean {
   const failures = reports.filter(({ problems }) => problems.length > 0);
   for (const { file, output } of failures) {
     const shown = withSourceLocations(output.trimEnd());
     console.log(`\n--- output of ${nameOf(file)}\n${shown}\n--- end of ${nameOf(file)}`);
   }
   printSlowest(reports);
-  for (const report of failures) printProblems(report);
+  for (const report of failures) printProblems(report, flags);
   const skipped = sum(reports, (report) => report.skipped);
   if (skipped > 0)
     console.log(`${skipped} skipped: they belong to a longer run, or cannot run here`);
@@ -56,7 +62,10 @@ function printSlowest(reports: readonly TestFileReport[]): void {
   console.log('');
 }
 
-function printProblems({ file, earlierFiles, output, problems }: TestFileReport): void {
+function printProblems(
+  { file, earlierFiles, output, problems }: TestFileReport,
+  flags: readonly string[],
+): void {
   console.log(`FAIL  ${nameOf(file)}`);
   for (const problem of problems) console.log(`      ${problem}`);
   const again = new Set(
@@ -65,7 +74,9 @@ function printProblems({ file, earlierFiles, output, problems }: TestFileReport)
   const settings = Object.entries(process.env)
     .filter(([name]) => SETTINGS.some((kind) => kind.test(name)))
     .map(([name, value = '']) => `${name}=${/^[\w./-]*$/.test(value) ? value : `'${value}'`}`);
-  again.add([...settings, process.execPath, nameOf(process.argv[1]), nameOf(file)].join(' '));
+  again.add(
+    [...settings, process.execPath, nameOf(process.argv[1]), ...flags, nameOf(file)].join(' '),
+  );
   for (const command of again) console.log(`      again: ${command}`);
   if (earlierFiles.length > 0)
     console.log(`      in one process after: ${earlierFiles.map(nameOf).join(' ')}`);

@@ -136,6 +136,7 @@ runTests('exits with code 1 when no test file was found', async () => {
 runTests('fails a file that uses too much CPU time', async () => {
   const { output } = await run('--cpu-s', '0.001', join(fixtures, 'good.test.js'));
   assert.match(output, /too slow: .*\n3 passed, 1 failed\n$/s);
+  assert.match(output, /again: .* --deadline-s=120 --cpu-s=0\.001 /);
 });
 
 runTests('prints a command that repeats a failed property with the same values', ({ all }) => {

@@ -13,11 +13,11 @@ import {
 } from 'node:fs';
 import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
-import { dirname, join, relative, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
-import { findTestFiles, groupFiles, isInPart, isSlow, RELEASED_PROGRAMS } from './choose-files.ts';
+import { findTestFiles, groupFiles, isSlow, RELEASED_PROGRAMS } from './choose-files.ts';
 import { printFile, printSummary } from './report.ts';
 import { runTestFiles, type TestFileReport } from './test-file.ts';
 
@@ -37,7 +37,6 @@ const { values, positionals } = parseArgs({
   options: {
     filter: { type: 'string', default: '' },
     all: { type: 'boolean', default: false },
-    parts: { type: 'string', default: '1' },
     concurrency: { type: 'string', default: `${FILES_PER_CORE * availableParallelism()}` },
     'deadline-s': { type: 'string', default: IS_LONG ? '600' : '120' },
     'cpu-s': { type: 'string', default: IS_LONG ? 'Infinity' : '60' },
@@ -45,9 +44,6 @@ const { values, positionals } = parseArgs({
 });
 const concurrency = positive('concurrency');
 const limits = { deadlineS: positive('deadline-s'), cpuSMax: positive('cpu-s') };
-const parts = positive('parts');
-if (!Number.isInteger(parts))
-  throw new RangeError(`the value must be an integer: --parts=${parts}`);
 const includesSlow = IS_LONG || values.all || values.filter !== '' || positionals.length > 0;
 
 const seed = readSeed();
@@ -56,8 +52,7 @@ process.env.SAMPLE_SEED ??= `${includesSlow ? seed : 0}`;
 installStandIn();
 const found = (positionals.length > 0 ? positionals : [DIST])
   .flatMap((path) => findTestFiles(resolve(path)))
-  .filter((file) => file.includes(values.filter, DIST.length - 1))
-  .filter((file) => isInPart(relative(DIST, file), parts, seed));
+  .filter((file) => file.includes(values.filter, DIST.length - 1));
 const files = found.filter((file) => includesSlow || !isSlow(file));
 if (files.length < found.length) {
   console.log(`${found.length - files.length} slow files skipped: --all includes them`);
@@ -67,7 +62,8 @@ if (files.length === 0) console.log('no test file found');
 const waiting = groupFiles(files, Math.min(FILES_PER_PROCESS, files.length / concurrency));
 const done: TestFileReport[] = [];
 await Promise.all(Array.from({ length: concurrency }, runWaitingGroups));
-process.exitCode = printSummary(done) ? 0 : 1;
+const limitFlags = [`--deadline-s=${limits.deadlineS}`, `--cpu-s=${limits.cpuSMax}`];
+process.exitCode = printSummary(done, limitFlags) ? 0 : 1;
 
 async function runWaitingGroups(): Promise<void> {
   for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
@@ -79,7 +75,7 @@ async function runWaitingGroups(): Promise<void> {
   }
 }
 
-function positive(name: 'parts' | 'concurrency' | 'deadline-s' | 'cpu-s'): number {
+function positive(name: 'concurrency' | 'deadline-s' | 'cpu-s'): number {
   const value = Number(values[name]);
   if (!(value > 0))
     throw new RangeError(`the value must be a positive number: --${name}=${values[name]}`);

@@ -1,11 +1,10 @@
-/** Consecutive seeds reach every sampled item, test and file. */
+/** Consecutive seeds reach every sampled item and test. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { findTestFiles, isInPart } from './choose-files.ts';
 
 const here = fileURLToPath(new URL('.', import.meta.url));
 const DIST = join(here, '../..');
@@ -25,7 +24,7 @@ sampling.before(() => {
 sampling.after(() => rmSync(folder, { recursive: true }));
 
 /** Runs a test file with the given name and code, and returns the values that it passed to `record()`. */
-function recorded(name: string, code: string, env: NodeJS.ProcessEnv, ...args: string[]): string[] {
+function recorded(name: string, code: string, env: NodeJS.ProcessEnv): string[] {
   const [file, output] = [join(folder, `${name}.test.js`), join(folder, 'output')];
   const imports = `import { appendFileSync } from 'node:fs';
     import { test } from 'uvu';
@@ -33,7 +32,7 @@ function recorded(name: string, code: string, env: NodeJS.ProcessEnv, ...args: s
     const record = (value) => appendFileSync(${JSON.stringify(output)}, value + ' ');`;
   writeFileSync(file, `${imports} ${code} test.run();`);
   writeFileSync(output, '');
-  spawnSync(process.execPath, [join(here, 'run-tests.js'), ...args, file], { env });
+  spawnSync(process.execPath, [join(here, 'run-tests.js'), file], { env });
   return readFileSync(output, 'utf8').split(' ').slice(0, -1);
 }
 
@@ -58,23 +57,6 @@ sampling('SAMPLE runs each test of a listed file with exactly one of consecutive
 
 sampling('SAMPLE runs every released program', () => {
   assert.equal(recorded('released', TEST_PER_LETTER, { SAMPLE: '3' }), LETTERS);
-});
-
-sampling('--parts runs a file with exactly one of consecutive seeds', () => {
-  const run = (TEST_SEED: string) => recorded('any', "record('ran');", { TEST_SEED }, '--parts=3');
-  assert.equal(SEEDS.flatMap(run), ['ran']);
-});
-
-sampling('the parts omit only the files that other steps cover', () => {
-  const omitted = findTestFiles(DIST)
-    .map((file) => relative(DIST, file))
-    .filter((path) => !SEEDS.some((seed) => isInPart(path, SEEDS.length, Number(seed))));
-  assert.equal(omitted, [
-    'runtime/testing/mutants.test.js',
-    'tango-objects/testing/mutants/mutants.test.js',
-    'tools/docs/docs.test.js',
-    'tools/released/released.test.js',
-  ]);
 });
 
 sampling.run();
