@@ -36,7 +36,7 @@ import { PROGRESS_FIELDS } from '../../tango-objects/upgrades/upgrade.ts';
 import { FORMAT_CODES } from './testing/format-codes.ts';
 
 const DECISION =
-  'The stored data has changed, and earlier versions would not understand it. Formats 1 to 3 ' +
+  'The stored data has changed, and earlier versions would not understand it. Formats 1 to 4 ' +
   'are released, so these rows belong to a later format in testing/format-codes.ts ' +
   '(docs/reference/format.md#changing-the-format). Removed rows must stay readable.';
 const CODES = Array.from({ length: 128 }, (_, code) => code);

@@ -1,6 +1,6 @@
 /**
- * A store that two processes of commit 990de44e shared opens with all its contents. One process wrote before
- * a vacuum and the other after it, and both were killed (formats/README.md).
+ * The stores of commits 990de44e and 18a8d578 open with all their contents. In each, one process wrote before
+ * a vacuum and another after it, and both were killed (formats/README.md).
  */
 import { deepStrictEqual } from 'node:assert';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { verifyStore } from './verify-store.ts';
 
 const ROOT = findRoot(dirname(fileURLToPath(import.meta.url)));
-const FOLDER = join(ROOT, 'cli/store-tools/formats/990de44e');
+const FOLDER = join(ROOT, 'cli/store-tools/formats');
 const WRITERS = [0, 1];
 const ROWS = 24_000;
 /** The numbers of the rows in each table. Each writer deleted the row with its own number. */
@@ -23,11 +23,24 @@ const REMAINING = [...Array(ROWS).keys()].slice(WRITERS.length);
 /** The numbers of the jobs, the queued items and the values in the log. */
 const ITEMS = [...Array(1000).keys()];
 
-/** For each writer, the deadline of its key in the map and the due time of its cron job. */
-const FACTS: { readonly expiresAt: number[]; readonly dueAt: number[] } = JSON.parse(
-  readFileSync(join(FOLDER, 'facts.json'), 'utf8'),
-);
+/** The values that the writers recorded before they were killed. */
+interface Facts {
+  /** For each writer, the deadline of its key in the map. */
+  readonly expiresAt: number[];
+  /** For each writer, the due time of its cron job. */
+  readonly dueAt: number[];
+}
 
+/** The additional facts of 18a8d578, about transactions that shared rounds. */
+interface RoundFacts {
+  /** The range of the transactions in the log. */
+  readonly from: number;
+  readonly to: number;
+  readonly acknowledged: Addition[];
+}
+
+/** A transaction added its number to the sum under a key, which was `before` until then. */
+type Addition = [number: number, key: number | string, before: number];
 type Row = ReturnType<typeof rowOf>;
 
 const released = suite('released vacuumed store');
@@ -37,7 +50,7 @@ function rowOf(i: number) {
   return { i, tags: [`a${i % 10}`, `b${i % 7}`], when: new Date(i), text };
 }
 
-async function checkIndexedMap(tango: Tango): Promise<void> {
+async function checkIndexedMap(tango: Tango, facts: Facts): Promise<void> {
   const indexes = {
     rest: { by: (row: Row) => row.i % 100, version: 1 },
     tag: { each: (row: Row) => row.tags, version: 1 },
@@ -46,7 +59,7 @@ async function checkIndexedMap(tango: Tango): Promise<void> {
   const expected = new Map(REMAINING.map((i) => [`key ${(i * 7919) % ROWS}`, rowOf(i)]));
   for (const writer of WRITERS) {
     expected.set(`${writer}`, rowOf(ROWS + writer));
-    assert.is(map.expiresAt(`${writer}`), FACTS.expiresAt[writer]);
+    assert.is(map.expiresAt(`${writer}`), facts.expiresAt[writer]);
   }
   deepStrictEqual([...map], [...expected]);
   const keysWhere = (matches: (row: Row) => boolean) =>
@@ -74,7 +87,7 @@ async function checkOtherCollections(tango: Tango): Promise<void> {
   for (const i of ITEMS) deepStrictEqual(await blobs.get(i), rowOf(i));
 }
 
-async function checkJobs(tango: Tango): Promise<void> {
+async function checkJobs(tango: Tango, facts: Facts): Promise<void> {
   const jobs = await tango.jobs('jobs');
   assert.equal(
     jobs
@@ -83,26 +96,74 @@ async function checkJobs(tango: Tango): Promise<void> {
       .map(({ key, data }) => [key, data]),
     ITEMS.map((i) => [`job ${i}`, i]),
   );
-  for (const writer of WRITERS) assert.is(jobs.get(`${writer} cron`)?.dueAt, FACTS.dueAt[writer]);
+  for (const writer of WRITERS) assert.is(jobs.get(`${writer} cron`)?.dueAt, facts.dueAt[writer]);
 }
 
-for (const processes of [false, true]) {
-  released(`990de44e: tables, indexes and jobs, with processes=${processes}`, async () => {
-    const directory = temporaryDirectory();
-    writeFileSync(join(directory, 'log'), gunzipSync(readFileSync(join(FOLDER, 'killed.log.gz'))));
-    cpSync(join(FOLDER, 'processes'), join(directory, 'processes'), { recursive: true });
-    assert.match(await verifyStore(directory), /^ok: /);
-    // Open the original store first, then reopen it from the checkpoint that this version wrote.
-    for (const isOriginal of [true, false]) {
-      await using tango = await open({ directory, processes });
-      await checkIndexedMap(tango);
-      await checkOtherCollections(tango);
-      await checkJobs(tango);
-      const queue = await tango.queue('queue');
-      if (isOriginal) await tango.checkpoint();
-      else assert.equal(await tango.transact(() => ITEMS.map(() => queue.shiftSync())), ITEMS);
+/** Checks that exactly the acknowledged transactions took effect, in a serial order. */
+async function checkRounds(tango: Tango, { from, to, acknowledged }: RoundFacts): Promise<void> {
+  const trail = [...(await tango.list<Addition>('trail'))];
+  deepStrictEqual(
+    trail.toSorted(([a], [b]) => a - b),
+    acknowledged,
+  );
+  const notes = await tango.map('notes', { values: 'log' });
+  deepStrictEqual(
+    [...notes],
+    trail.map(([i]) => [i, rowOf(i)]),
+  );
+  const sums = new Map<number | string, number>();
+  for (const [i, key, before] of trail) {
+    assert.is(before, sums.get(key) ?? 0);
+    sums.set(key, before + i);
+  }
+  deepStrictEqual([...(await tango.map('sums'))], [...sums]);
+  const operations: unknown[] = [];
+  for await (const { updates } of tango.changes({ from, to, objects: ['trail'] })) {
+    operations.push(updates.find(({ object }) => object === 'trail')?.operation);
+  }
+  deepStrictEqual(
+    operations,
+    trail.map((addition) => ({ append: [addition] })),
+  );
+}
+
+async function checkFailedJob(tango: Tango): Promise<void> {
+  const failed = (await tango.jobs('failing')).list('failed');
+  assert.equal(
+    failed.map(({ error }) => error),
+    ['Error: no route'],
+  );
+  assert.match(failed[0].stack ?? '', 'at sendMail (mail.js:1:1)');
+}
+
+async function checkStore(commit: string, processes: boolean): Promise<void> {
+  const [folder, directory] = [join(FOLDER, commit), temporaryDirectory()];
+  const facts = JSON.parse(readFileSync(join(folder, 'facts.json'), 'utf8'));
+  writeFileSync(join(directory, 'log'), gunzipSync(readFileSync(join(folder, 'killed.log.gz'))));
+  cpSync(join(folder, 'processes'), join(directory, 'processes'), { recursive: true });
+  assert.match(await verifyStore(directory), /^ok: /);
+  // Open the original store first, then reopen it from the checkpoint that this version wrote.
+  for (const isOriginal of [true, false]) {
+    await using tango = await open({ directory, processes });
+    if (commit === '18a8d578') {
+      await checkRounds(tango, facts);
+      await checkFailedJob(tango);
     }
-  });
+    await checkIndexedMap(tango, facts);
+    await checkOtherCollections(tango);
+    await checkJobs(tango, facts);
+    const queue = await tango.queue('queue');
+    if (isOriginal) await tango.checkpoint();
+    else assert.equal(await tango.transact(() => ITEMS.map(() => queue.shiftSync())), ITEMS);
+  }
+}
+
+for (const commit of ['990de44e', '18a8d578']) {
+  for (const processes of [false, true]) {
+    released(`${commit}: tables, indexes and jobs, with processes=${processes}`, () =>
+      checkStore(commit, processes),
+    );
+  }
 }
 
 released.run();

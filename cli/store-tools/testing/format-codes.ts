@@ -1,6 +1,6 @@
 /**
  * Everything that a store or a cluster may contain, grouped by the format that introduced it.
- * formats-codes.test.ts compares these lists with the code. Formats 1 to 3 are released, so their lists
+ * formats-codes.test.ts compares these lists with the code. Formats 1 to 4 are released, so their lists
  * never change: see docs/reference/format.md.
  *
  * An operation's row reads `TYPE operation CODE: LENGTH`, where the length counts the code and all fields.
