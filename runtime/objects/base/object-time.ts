@@ -25,6 +25,8 @@ export interface RunningTransaction {
   unasked(changes: () => void): void;
   /** Reports that the function has read the version of a change that has no position yet. */
   sawUncommittedVersion(object: ObjectId): void;
+  /** Returns whether an earlier transaction of the round changes the key. It does not count as a read. */
+  isChangedEarlier(object: ObjectId, key: unknown): boolean;
 }
 
 export interface ObjectTime {

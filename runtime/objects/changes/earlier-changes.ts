@@ -33,6 +33,12 @@ export class EarlierChanges {
     for (const update of updates) this.#undoLog.applySpeculatively(player, update, 0);
   }
 
+  /** Like applyTo(), but the changes are visible only until `undoLog` rolls them back. */
+  applyIn(undoLog: UndoScopes, player: SpeculativePlayer): void {
+    for (const update of this.#unapplied.get(player.id) ?? [])
+      undoLog.applySpeculatively(player, update, 0);
+  }
+
   /** Restores the views. Call it BEFORE anything other than a transaction function of the round uses them. */
   rollBack(): void {
     this.#undoLog.rollBackAll();

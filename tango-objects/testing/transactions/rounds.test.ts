@@ -155,14 +155,24 @@ const CASES: Record<string, (scene: Scene) => Promise<void>> = {
     foreign,
     conflicts,
   }) {
-    const read: Body = (run) => {
-      if (run === 1) foreign.setSync('x', 1);
-      return map.get('x') ?? fail();
-    };
-    assert.equal(await inOneRound(tango, [increment(map, 'a'), read]), {
+    const read =
+      (key: string): Body =>
+      (run) => {
+        if (run === 1) foreign.setSync(key, 1);
+        return map.get(key) ?? fail();
+      };
+    assert.equal(await inOneRound(tango, [increment(map, 'a'), read('x')]), {
       results: [1, 1],
       runs: [1, 2],
     });
+    // A linked record validates the short key, and the thread itself validates the long key.
+    for (const key of ['y', 'y'.repeat(200)]) {
+      const bodies = [() => map.setSync('a', 0), read(key), () => map.setSync(key, 2)];
+      assert.equal(await inOneRound(tango, bodies), {
+        results: [undefined, 1, undefined],
+        runs: [1, 2, 1],
+      });
+    }
     assert.equal(conflicts, []);
   },
 
