@@ -87,6 +87,7 @@ export class PoolThreads {
       else
         process.emitWarning(`a pool thread exited with an uncaught error: ${error}`, {
           type: 'TangoPoolWarning',
+          code: 'TANGO_POOL_THREAD_EXITED',
           detail: stackOf(Object(error)),
         });
     });

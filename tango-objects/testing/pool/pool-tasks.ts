@@ -182,3 +182,29 @@ export const LIMIT = 7;
 export function surroundings(): unknown[] {
   return [process.execArgv, process.env.A];
 }
+
+let lastMoved = new Uint8Array(1);
+
+/** Returns a value that is wrapped in the `move()` of a package. */
+export async function moved(_tango: Tango, kind: string): Promise<unknown> {
+  const { Piscina } = await import('piscina');
+  lastMoved = Uint8Array.of(1, 2);
+  if (kind === 'tinypool') return (await import('tinypool')).Tinypool.move(lastMoved);
+  const values: Record<string, () => unknown> = {
+    view: () => lastMoved,
+    buffer: () => lastMoved.buffer,
+    pooled: () => Buffer.from('\x01\x02'),
+    shared: () => Object.assign(new Uint8Array(new SharedArrayBuffer(2)), [1, 2]),
+    custom: () => ({
+      [Piscina.valueSymbol]: lastMoved,
+      [Piscina.transferableSymbol]: [lastMoved.buffer],
+    }),
+    invalid: () => ({ bytes: lastMoved }),
+  };
+  return Piscina.move(values[kind]() as never);
+}
+
+/** Returns the length of the given bytes, or of the bytes that moved() has created last. */
+export function lengthOf(_tango: Tango, bytes = lastMoved): number {
+  return bytes.length;
+}

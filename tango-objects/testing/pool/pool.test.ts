@@ -2,6 +2,7 @@
 
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { Piscina } from 'piscina';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -386,5 +387,20 @@ for (const link of LINKS) {
     },
   );
 }
+
+pools('transfers an input or a result that is wrapped in move()', async () => {
+  const { pool } = await openPool({ maxThreads: 1 });
+  for (const kind of ['view', 'buffer', 'custom', 'tinypool', 'pooled', 'shared']) {
+    const result = (await pool.run('moved', kind)) as Uint8Array;
+    assert.equal([...new Uint8Array(result)], [1, 2], kind);
+    if (kind !== 'pooled' && kind !== 'shared') assert.is(await pool.run('lengthOf'), 0, kind);
+  }
+  assert.is(await codeOf(() => pool.run('moved', 'invalid')), 'ERR_INVALID_ARGUMENT');
+  const bytes = new Uint8Array(3);
+  assert.equal([await pool.run('lengthOf', Piscina.move(bytes) as never), bytes.length], [3, 0]);
+  const invalid = Piscina.move({} as never) as never;
+  assert.is(await codeOf(() => pool.run('lengthOf', invalid)), 'ERR_INVALID_ARGUMENT');
+  assert.is(pool.stats().exits, 0);
+});
 
 pools.run();
