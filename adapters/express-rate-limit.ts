@@ -2,6 +2,7 @@
 import type { ClientRateLimitInfo, Store } from 'express-rate-limit';
 import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
 import type { GivenMap } from './maps.ts';
+import { newDate } from './maps.ts';
 import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
 
 type HitMap = GivenMap<string, number>;
@@ -79,7 +80,7 @@ class TangoRateLimitStore implements Store {
 }
 
 function infoOf({ count, endsAt }: Hits): ClientRateLimitInfo {
-  return { totalHits: count, resetTime: new Date(endsAt) };
+  return { totalHits: count, resetTime: newDate(endsAt) };
 }
 
 export type { LimitStoreOptions, TangoRateLimitStore };

@@ -3,6 +3,7 @@ import type { FastifyRateLimitStore, FastifyRateLimitStoreCtor } from '@fastify/
 import { type Callback, callBack } from './call-back.ts';
 import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
 import type { GivenMap } from './maps.ts';
+import { clockMs } from './maps.ts';
 import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
 
 export type { LimitStoreOptions };
@@ -148,5 +149,5 @@ function nameOf({ routeInfo, max, timeWindow }: Limit): string {
 
 function stateOf(hits: Hits | undefined): State {
   if (hits === undefined) return { current: 0, ttl: 0 };
-  return { current: hits.count, ttl: Math.max(hits.endsAt - Date.now(), 0) };
+  return { current: hits.count, ttl: Math.max(hits.endsAt - clockMs(), 0) };
 }

@@ -1,6 +1,6 @@
 /** The storage of both rate limiters: one count per key, which expires at the end of its window. */
 import { isUtf8 } from 'node:buffer';
-import { checkMap, type GivenMap, invalid, ttlOf } from './maps.ts';
+import { checkMap, clockMs, type GivenMap, invalid, ttlOf } from './maps.ts';
 import { checkOptions, ignoreIndex, type PrefixedStoreOptions } from './options.ts';
 import { PrefixedKeys } from './prefixed-keys.ts';
 
@@ -51,7 +51,7 @@ export class HitCounts {
     const { map, prefix } = this.#keys;
     const stored = prefix + key;
     return this.#keys.update(stored, () => {
-      const now = Date.now();
+      const now = clockMs();
       const before = this.#read(key);
       const after = step(before, now);
       if (after === before) return after;

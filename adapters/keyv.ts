@@ -2,6 +2,7 @@
 // A named import would fail to load with keyv 4 or 5.
 import * as keyv from 'keyv';
 import { type CacheMap, CacheStore, outsideKeyvError, sharedStoreError } from './cache-store.ts';
+import { clockMs } from './maps.ts';
 import type { StoreOptions } from './options.ts';
 
 export type { StoreOptions };
@@ -64,7 +65,7 @@ class TangoKeyvStore extends CacheStore {
     if (this.#isInCacheManager) throw outsideKeyvError();
     if (typeof expiry !== 'number') return this.put(key, value, undefined);
     if (expiry < EXPIRES_MIN && this.keyvs() === 0) throw outsideKeyvError();
-    return this.put(key, value, expiry - Date.now());
+    return this.put(key, value, expiry - clockMs());
   }
 
   async setMany(entries: keyv.KeyvStorageEntry<unknown>[]): Promise<boolean[]> {

@@ -11,6 +11,9 @@ export type GivenSortedMap<K, V> = TangoSortedMap<K, V> | TangoSortedMap;
 /** The calls on the log behind a map: transactions, durability and synchronization with a cluster. */
 export type AdapterLog = ReturnType<typeof TangoMap.adapterLogOf>;
 
+/** Use these instead of the global `Date`, which a test may replace. See common/dates.ts. */
+export const { clockMs, newDate, RealDate } = TangoMap.adapterDates;
+
 /** A century, which is effectively unlimited but still ends on a valid date. */
 const TTL_MS_MAX = 100 * 365 * 86_400_000;
 

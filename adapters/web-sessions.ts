@@ -4,7 +4,7 @@
  * last save or touch.
  */
 import { type Callback, callBack } from './call-back.ts';
-import { checkMap, type GivenMap, ttlOf } from './maps.ts';
+import { checkMap, clockMs, type GivenMap, newDate, RealDate, ttlOf } from './maps.ts';
 import { checkOptions, type SessionStoreOptions } from './options.ts';
 import { PrefixedKeys } from './prefixed-keys.ts';
 
@@ -62,7 +62,7 @@ export class WebSessions<Session extends WebSession> {
 
   set(id: string, session: Session): Promise<void> {
     const json = JSON.stringify(session);
-    const leftMs = this.#deadlineOf(session) - Date.now();
+    const leftMs = this.#deadlineOf(session) - clockMs();
     if (leftMs <= 0) return this.destroy(id);
     const { map, prefix } = this.#keys;
     return this.#sendNow(
@@ -87,7 +87,7 @@ export class WebSessions<Session extends WebSession> {
     const renew = (): void => {
       const stored = map.get(key);
       if (stored === undefined) return;
-      const leftMs = endsAt - Date.now();
+      const leftMs = endsAt - clockMs();
       if (leftMs <= 0) map.deleteSync(key);
       else if (cookie !== undefined && !hasCookieSettings(stored, cookie)) {
         map.setSync(key, withCookie(stored, cookie), { ttlMs: ttlOf(leftMs) });
@@ -123,14 +123,14 @@ export class WebSessions<Session extends WebSession> {
     // Use the map's deadline. After a touch, the stored date may have passed, and saving it again would end
     // the session.
     const endsAt = map.expiresAt(key);
-    if (endsAt !== undefined) session.cookie.expires = new Date(endsAt);
+    if (endsAt !== undefined) session.cookie.expires = newDate(endsAt);
     return session;
   }
 
   #deadlineOf({ cookie }: Session): number {
     // An invalid date is treated as no expiry. Reporting it is left to the package.
-    const endsAt = new Date(cookie?.expires || Number.NaN).getTime();
-    return Number.isNaN(endsAt) ? Date.now() + this.#ttlMs : endsAt;
+    const endsAt = new RealDate(cookie?.expires || Number.NaN).valueOf();
+    return Number.isNaN(endsAt) ? clockMs() + this.#ttlMs : endsAt;
   }
 }
 
@@ -140,7 +140,7 @@ export class WebSessions<Session extends WebSession> {
  */
 function isDeadlineCurrent(stored: number, wanted: number): boolean {
   const isSameSecond = Math.floor(stored / 1000) === Math.floor(wanted / 1000);
-  return isSameSecond && wanted - Date.now() >= MINUTE_MS;
+  return isSameSecond && wanted - clockMs() >= MINUTE_MS;
 }
 
 /**

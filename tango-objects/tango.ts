@@ -4,6 +4,7 @@
  */
 
 import { checkKeys, invalid } from '../common/arguments.ts';
+import { warnOfOptions } from '../common/ignored-arguments.ts';
 import { throwIfDeno } from '../common/other-runtimes.ts';
 import { setClassName, TangoError } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
@@ -162,6 +163,7 @@ export class Tango extends RuntimeTango {
    *   closed anyway.
    */
   override close(): Promise<void> {
+    warnOfOptions('tango.close', arguments);
     if (this.#closing === undefined && this.#pools.size === 0) return this.#closeLog();
     this.#closing ??= inRootContext(async () => {
       // Stop the jobs BEFORE the pools close. Otherwise a job that awaits a pool task would fail and lose

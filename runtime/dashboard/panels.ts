@@ -1,5 +1,6 @@
 /** Renders the live panels of the page as HTML, keyed by the id of their container element. */
 import type { Extent, Range } from '../../actors/projection.ts';
+import { isoTime } from '../../common/dates.ts';
 import { count, grouped, humanise, percent } from '../../common/text/numbers.ts';
 import type { UnitStats } from '../stats/tango-stats.ts';
 import type { DashboardProcess, DashboardStats, DashboardThread } from './dashboard-stats.ts';
@@ -138,7 +139,7 @@ ${cell(rates?.appends)}${cell(rates?.reads)}${cell(rates?.received)}</tr>`;
 
 function processesPanel(processes: readonly DashboardProcess[]): Html {
   const rows = processes.map(({ pid, process, openedAt, isFrozen, isThis }) => {
-    const opened = `${new Date(openedAt).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+    const opened = `${isoTime(openedAt)?.slice(0, 19).replace('T', ' ')} UTC`;
     return html`<tr class="${isFrozen ? 'dead' : ''}"><td>${pid}${isThis ? ' (this process)' : ''}</td>
 <td>${process}</td><td>${opened}</td><td>${isFrozen ? 'frozen' : 'running'}</td></tr>`;
   });

@@ -5,6 +5,7 @@
 import { closeSync, openSync, readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { threadId } from 'node:worker_threads';
+import { isoTime, systemMs } from '../../common/dates.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { READ_FLAGS } from './side-files.ts';
 
@@ -31,7 +32,7 @@ export interface DirectoryHolder {
 const busyHolders = new WeakMap<object, DirectoryHolder>();
 
 export function thisThread(use: DirectoryUse): DirectoryHolder {
-  return { ...thisProcess(), threadId, use, since: new Date().toISOString() };
+  return { ...thisProcess(), threadId, use, since: isoTime(systemMs()) as string };
 }
 
 /** Reads a lock file. Returns an empty object if the file is missing, empty, damaged or unreadable. */

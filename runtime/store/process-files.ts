@@ -21,7 +21,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { mainGlobal } from '../../common/sandbox.ts';
+import { systemMs } from '../../common/dates.ts';
 import type { LivenessReport } from '../../shared-memory/process-table.ts';
 import { monotonicMs } from '../../shared-memory/real-time.ts';
 import { AttributeRoster } from './attribute-roster.ts';
@@ -107,7 +107,7 @@ export interface LivenessSources extends Clocks {
   openFile(process: number): Pick<ProcessFile, 'read' | 'isDisplaced' | 'close'> | undefined;
 }
 
-export const SYSTEM_CLOCKS: Clocks = { monotonicMs, wallMs: () => mainGlobal.Date.now() };
+export const SYSTEM_CLOCKS: Clocks = { monotonicMs, wallMs: systemMs };
 
 export function livenessSourcesOf(store: Store, roster: ProcessRoster): LivenessSources {
   return { ...SYSTEM_CLOCKS, roster, openFile: (process) => ProcessFile.open(store, process) };

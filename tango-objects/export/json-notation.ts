@@ -8,6 +8,7 @@
  *   {"$hole":n}               n consecutive holes in a sparse array
  */
 import { show } from '../../common/arguments.ts';
+import { isoTime, RealDate, timeOf } from '../../common/dates.ts';
 import { classOf, type ValueClass } from '../../runtime/objects/values/value-class.ts';
 import { BYTE_CLASSES } from '../../runtime/objects/values/value-format.ts';
 import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';
@@ -91,7 +92,7 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
     },
   },
   Date: {
-    write: (value: Date) => (Number.isNaN(value.getTime()) ? null : value.toISOString()),
+    write: (value: Date) => isoTime(timeOf(value)) ?? null,
     read: (json, _reader, onCreated) => onCreated(dateOf(json)),
   },
   RegExp: {
@@ -265,7 +266,7 @@ function holesOf(json: Json): number {
 }
 
 function dateOf(json: Json): Date {
-  if (json === null) return new Date(Number.NaN);
+  if (json === null) return new RealDate(Number.NaN);
   const date = parseIsoTime(typeof json === 'string' ? json : '');
   if (typeof date === 'string') throw invalidPayload('Date', `${date}: ${show(json)}`);
   return date;
@@ -313,12 +314,11 @@ function parseIsoTime(text: string): Date | string {
   const { day, hourAndMinute = '00:00', second = '00', fraction = '' } = parts;
   if (/[1-9]/.test(fraction.slice(3))) return 'in whole milliseconds';
   const clock = `T${hourAndMinute}:${second}.${fraction.slice(0, 3).padEnd(3, '0')}Z`;
-  const local = new Date(day + clock);
+  const local = timeOf(new RealDate(day + clock));
   const { sign = '+', offsetHours = 0, offsetMinutes = 0 } = parts;
   const offsetMs = Number(`${sign}60000`) * (60 * Number(offsetHours) + Number(offsetMinutes));
-  const date = new Date(local.getTime() - offsetMs);
+  const date = new RealDate(local - offsetMs);
   // Date rolls a nonexistent day or hour over, so check that it formats back to the same text.
-  const exists =
-    !Number.isNaN(date.getTime()) && local.toISOString().endsWith(day.slice(-6) + clock);
+  const exists = !Number.isNaN(timeOf(date)) && isoTime(local)?.endsWith(day.slice(-6) + clock);
   return exists ? date : 'a valid date and time';
 }

@@ -6,7 +6,7 @@
 import type * as Croner from 'croner';
 import { requirePackage } from '../../actors/start-thread.ts';
 import { invalid } from '../../common/arguments.ts';
-import { mainGlobal } from '../../common/sandbox.ts';
+import { timeOf, withBuiltInDate } from '../../common/dates.ts';
 
 export const DEFAULT_TIME_ZONE = 'UTC';
 
@@ -145,19 +145,20 @@ function patternOf(expression: string): Pattern {
     const { Cron, CronPattern } = croner();
     // Without a callback, a Cron starts no timer. `sloppyRanges` accepts the common form '5/15'.
     const options = { utcOffset: 0, sloppyRanges: true };
-    const cron = new Cron(expression.trim(), options);
+    const cron = withBuiltInDate(() => new Cron(expression.trim(), options));
     return {
       matchesEveryHour: new CronPattern(expression.trim(), undefined, options).hour.every(Boolean),
-      next: (time, offset) =>
-        (cron.nextRun(new mainGlobal.Date(time + offset))?.getTime() ?? Number.POSITIVE_INFINITY) -
-        offset,
+      next: (time, offset) => {
+        const next = withBuiltInDate((BuiltIn) => cron.nextRun(new BuiltIn(time + offset)));
+        return next === null ? Number.POSITIVE_INFINITY : timeOf(next) - offset;
+      },
     };
   });
 }
 
 /** Loads the package on first use, so that threads without cron jobs do not pay for it. */
 function croner(): typeof Croner {
-  return requirePackage('croner') as typeof Croner;
+  return withBuiltInDate(() => requirePackage('croner') as typeof Croner);
 }
 
 function cached<Value>(cache: Map<string, Value>, key: string, create: () => Value): Value {

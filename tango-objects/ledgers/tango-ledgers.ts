@@ -12,6 +12,7 @@ import {
   checkSignal,
   invalid,
 } from '../../common/arguments.ts';
+import { warnOfSurplus } from '../../common/ignored-arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredNumber, unknownFormat } from '../../common/unknown-format.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
@@ -148,7 +149,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * only with `create` and `delete`.
    */
   list(): number[] {
-    checkNoRange('list', arguments);
+    checkNoRange('ledgers.list', arguments);
     this.ready(LIST_KEY);
     return Array.from(this.#snapshotLedgers(), ([ledger]) => ledger);
   }
@@ -218,11 +219,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Creates a ledger with this thread as its writer, and resolves to its number. Numbers start at 0. */
   create(): Promise<number> {
+    warnOfSurplus('ledgers.create', arguments, 0);
     return this.change<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
   /** Creates a ledger, blocks until that is in the log, and returns its number. See {@link create}. */
   createSync(): number {
+    warnOfSurplus('ledgers.createSync', arguments, 0);
     return this.changeSync<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
@@ -233,12 +236,14 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * @throws `ERR_INVALID_ARGUMENT` if `bytes` is not a `Uint8Array`.
    */
   append(ledger: number, bytes: Uint8Array): Promise<number> {
+    warnOfSurplus('ledgers.append', arguments, 2);
     const appended = this.change<EntryNumber>([APPEND, ledger, this.writer, bytes], [ledger]);
     return appended.then((entry) => this.#entryOrThrow(ledger, entry));
   }
 
   /** Appends an entry, blocks until it is in the log, and returns its number. See {@link append}. */
   appendSync(ledger: number, bytes: Uint8Array): number {
+    warnOfSurplus('ledgers.appendSync', arguments, 2);
     const operation = [APPEND, ledger, this.writer, bytes] as const;
     return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>(operation, [ledger]));
   }
@@ -248,6 +253,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * the same result. Resolves to the number of the last entry, or -1 if the ledger is empty.
    */
   seal(ledger: number): Promise<number> {
+    warnOfSurplus('ledgers.seal', arguments, 1);
     return this.change<EntryNumber>([SEAL, ledger], [ledger]).then((last) =>
       this.#entryOrThrow(ledger, last),
     );
@@ -255,6 +261,7 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Seals a ledger, blocks until that is in the log, and returns its last entry number. See {@link seal}. */
   sealSync(ledger: number): number {
+    warnOfSurplus('ledgers.sealSync', arguments, 1);
     return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
   }
 
@@ -263,11 +270,13 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * concurrent call deleted it first.
    */
   delete(ledger: number): Promise<boolean> {
+    warnOfSurplus('ledgers.delete', arguments, 1);
     return this.change<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
   /** Deletes a ledger and blocks until the change is in the log. See {@link delete}. */
   deleteSync(ledger: number): boolean {
+    warnOfSurplus('ledgers.deleteSync', arguments, 1);
     return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
@@ -421,10 +430,10 @@ export class TangoLedgers extends SlicedObject<Operation> {
   #getLedger(ledger: number): Ledger {
     checkInteger('ledger', ledger, 0, Number.MAX_SAFE_INTEGER);
     this.ready(ledger);
+    // Creating a ledger does not change the ledger's own key. This call may make a new ledger visible.
+    if (!this.#ledgers.has(ledger)) this.ready(LIST_KEY);
     const known = this.#ledgers.get(ledger);
     if (known !== undefined) return known;
-    // Also depend on LIST_KEY, because creating a ledger does not change the ledger's own key.
-    this.ready(LIST_KEY);
     if (ledger >= this.#created)
       throw invalid('ledger', ledger, 'the number of an existing ledger');
     const text = `the ledger has been deleted: ledger=${ledger}`;

@@ -1,6 +1,7 @@
 /** An array-like list (Tango, section 3), stored in a counted B+ tree. */
 
 import { checkFunction, checkInteger } from '../../common/arguments.ts';
+import { warnOfSurplus, warnOfTrailingOptions } from '../../common/ignored-arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -27,7 +28,7 @@ import {
   type Stored,
   toStored,
 } from '../base/stored-value.ts';
-import { checkNoRange, rejectRange } from '../base/unsupported-range.ts';
+import { checkClear, checkNoRange, rejectRange } from '../base/unsupported-range.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { LazyIterator, END as NO_MORE } from '../collections/lazy-iterator.ts';
 
@@ -189,20 +190,20 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Returns all elements in a new array. It takes O(n) time, during which the thread is blocked. */
   toArray(): T[] {
-    checkNoRange('toArray', arguments);
+    checkNoRange('list.toArray', arguments);
     this.ready();
     return this.#elements.slice().map(forReader);
   }
 
   /** Iterates over the elements as they are at this call. Later changes do not affect the iterator. */
   values(): IterableIterator<T> {
-    checkNoRange('values', arguments);
+    checkNoRange('list.values', arguments);
     return this.#iterator((value) => value);
   }
 
   /** Iterates over `[index, element]` pairs as they are at this call. See {@link values}. */
   entries(): IterableIterator<[number, T]> {
-    checkNoRange('entries', arguments);
+    checkNoRange('list.entries', arguments);
     return this.#iterator((value, index) => [index, value]);
   }
 
@@ -227,11 +228,13 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * length; use {@link append} to avoid that conflict.
    */
   push(...values: T[]): Promise<number> {
+    warnOfTrailingOptions('list.push', values);
     return this.change<number>([APPEND, ...values], [END]);
   }
 
   /** Adds values at the end and blocks until the change is in the log. Returns the new length. */
   pushSync(...values: T[]): number {
+    warnOfTrailingOptions('list.pushSync', values);
     return this.changeSync<number>([APPEND, ...values], [END]);
   }
 
@@ -240,11 +243,13 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * nothing, so it never makes its transaction retry.
    */
   append(...values: T[]): Promise<void> {
+    warnOfTrailingOptions('list.append', values);
     return this.write([APPEND, ...values], [END]);
   }
 
   /** Adds values at the end and blocks until they are in the log. See {@link append}. */
   appendSync(...values: T[]): void {
+    warnOfTrailingOptions('list.appendSync', values);
     this.writeSync([APPEND, ...values], [END]);
   }
 
@@ -255,11 +260,13 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    *   the change is applied. The list is then unchanged.
    */
   insert(index: number, value: T): Promise<void> {
+    warnOfSurplus('list.insert', arguments, 2);
     return this.#changeAtAsync<void>([INSERT, index, value], []);
   }
 
   /** Inserts a value and blocks until the change is in the log. See {@link insert}. */
   insertSync(index: number, value: T): void {
+    warnOfSurplus('list.insertSync', arguments, 2);
     this.#changeAtSync<void>([INSERT, index, value], []);
   }
 
@@ -269,11 +276,13 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
    */
   set(index: number, value: T): Promise<void> {
+    warnOfSurplus('list.set', arguments, 2);
     return this.#changeAtAsync<void>([SET, index, value], [index]);
   }
 
   /** Replaces an element and blocks until the change is in the log. See {@link set}. */
   setSync(index: number, value: T): void {
+    warnOfSurplus('list.setSync', arguments, 2);
     this.#changeAtSync<void>([SET, index, value], [index]);
   }
 
@@ -283,22 +292,24 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
    */
   delete(index: number): Promise<T> {
+    warnOfSurplus('list.delete', arguments, 1);
     return this.#changeAtAsync<T>([DELETE, index], []);
   }
 
   /** Removes an element, blocks until the change is in the log, and returns it. See {@link delete}. */
   deleteSync(index: number): T {
+    warnOfSurplus('list.deleteSync', arguments, 1);
     return this.#changeAtSync<T>([DELETE, index], []);
   }
 
   /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
-    return rejectRange('clear', arguments) ?? this.write([CLEAR]);
+    return rejectRange('list.clear', arguments) ?? this.write([CLEAR]);
   }
 
   /** Removes all elements and blocks until the change is in the log. */
   clearSync(): void {
-    checkNoRange('clearSync', arguments);
+    checkClear('list.clearSync', arguments);
     this.writeSync([CLEAR]);
   }
 

@@ -1,6 +1,7 @@
 /** The public API of a lock (Tango, section 3). The state of all locks is in LockTable. */
 
 import { asSignal, checkInteger, checkKeys } from '../../common/arguments.ts';
+import { warnOfSurplus } from '../../common/ignored-arguments.ts';
 import { checkDurability, type ObjectOptions } from '../../runtime/log/durability.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import { defineInspection } from '../../runtime/objects/base/inspection.ts';
@@ -131,6 +132,7 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquire(): Promise<LockHold | undefined> {
+    warnOfSurplus('lock.tryAcquire', arguments, 0);
     return this.#locks.tryAcquire(this.name, this.#settings);
   }
 
@@ -145,6 +147,7 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquireSync(): LockHold | undefined {
+    warnOfSurplus('lock.tryAcquireSync', arguments, 0);
     return this.#locks.tryAcquireSync(this.name, this.#settings);
   }
 }

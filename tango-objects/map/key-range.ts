@@ -1,6 +1,7 @@
 /** The options that select a range of keys or of index values, with their validation and bounds checks. */
 import { types } from 'node:util';
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
+import { isPlain, optionNamesOf } from '../../common/ignored-arguments.ts';
 import { compareKeys, normalizeIndexValue, normalizeKey } from '../collections/key-order.ts';
 
 /**
@@ -109,7 +110,7 @@ export type KeyRange = RangeOptions<unknown>;
 export const FULL_RANGE: KeyRange = {};
 
 const BOUNDS = ['gte', 'gt', 'lte', 'lt'] as const;
-export const RANGE_OPTIONS = [...BOUNDS, 'prefix', 'reverse', 'offset', 'limit', 'index'];
+const RANGE_OPTIONS = [...BOUNDS, 'prefix', 'reverse', 'offset', 'limit', 'index'];
 
 /** Validates range options and returns a copy without undefined properties. Throws ERR_INVALID_ARGUMENT. */
 export function checkRange(what: string, options: KeyRange = FULL_RANGE): KeyRange {
@@ -146,6 +147,19 @@ export function selectsValue(options: unknown): options is IndexValueOptions {
   if (typeof options !== 'object' || options === null || !('equals' in options)) return false;
   checkKeys('keys with equals', options, ['index', 'equals']);
   return true;
+}
+
+/**
+ * Whether keys() must treat its argument as range options, valid or not, and not as a surplus argument.
+ * @param isSorted Whether the map has ranges of keys.
+ */
+export function selectsRange(options: unknown, isSorted: boolean): boolean {
+  // Empty options select all keys, with an iterator that can seek. `reverse` alone excludes no key.
+  if (isPlain(options))
+    return isSorted || optionNamesOf(options).some((name) => name !== 'reverse');
+  // As in range(), the options may be inherited or belong to a class.
+  if (Object.prototype.toString.call(options) !== '[object Object]') return false;
+  return RANGE_OPTIONS.some((name) => Reflect.get(options as object, name) !== undefined);
 }
 
 /** Whether the key comes before all keys of the range. */

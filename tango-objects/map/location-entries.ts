@@ -51,6 +51,14 @@ export class LocationEntries<K> extends KeyedMap<K, ValueLocation<K>> {
     this.set(location.key, to, location.version, this.deadline(key));
   }
 
+  /** Returns the location to which a value has been moved, or `location` if the key has another value now. */
+  latest(location: ValueLocation<K>): ValueLocation<K> {
+    const { key, version } = location;
+    const current = this.get(key);
+    // All speculative values have the same version.
+    return current?.version === version && version !== SPECULATIVE_POSITION ? current : location;
+  }
+
   override createEmpty(): LocationEntries<K> {
     return new LocationEntries();
   }

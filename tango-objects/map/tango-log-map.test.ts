@@ -154,6 +154,26 @@ cases('relocates values that span several log entries', async () => {
   await assertConsistent(tango, map, workload);
 });
 
+cases('indexes and iterators follow relocated values, also in a transaction', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<string, Person>('m', INDEXED);
+  for (const city of ['Ulm', 'Bonn']) await map.set(city, { city, age: 1 });
+  const range = () => map.range({ index: 'byCity' });
+  const cities = (rows: Iterable<[string, Person]>) => Array.from(rows, ([, { city }]) => city);
+  const earlier = [range(), map.entries()];
+  const written = map.versionOf('Bonn') as number;
+  await tango.vacuum();
+  assert.is((await tango.log.read(written)).kind, 'trimmed');
+  assert.equal(await tango.transact(() => [range(), ...earlier].map(cities), { retries: 0 }), [
+    ['Bonn', 'Ulm'],
+    ['Bonn', 'Ulm'],
+    ['Ulm', 'Bonn'],
+  ]);
+  const rows = range();
+  await map.delete('Ulm');
+  assert.equal(cities(rows), ['Bonn', 'Ulm'], 'the rows refer to the copies');
+});
+
 function start(tango: Tango, link: 'mailbox' | 'direct', workload: Parameters<typeof churn>[1]) {
   const path = `../testing/objects/log-map-worker${extname(import.meta.url)}`;
   const file = fileURLToPath(new URL(path, import.meta.url));

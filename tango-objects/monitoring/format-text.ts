@@ -1,5 +1,6 @@
 /** Formats names, keys and values for the dashboard. They are untrusted, and may contain anything. */
 import { inspect } from 'node:util';
+import { isoTime } from '../../common/dates.ts';
 
 const NAME_LENGTH_MAX = 200;
 const VALUE_LENGTH_MAX = 1000;
@@ -23,6 +24,6 @@ export function formatValue(value: unknown): string {
 
 /** Formats a time in milliseconds since 1970. Returns 'never' if the time is beyond the range of a Date. */
 export function formatTime(time: number): string {
-  const text: string | null = new Date(time).toJSON();
+  const text = isoTime(time);
   return text?.replace(/T(.{8}).*/, ' $1 UTC') ?? 'never';
 }

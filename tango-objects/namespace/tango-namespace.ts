@@ -1,6 +1,7 @@
 /** A tree of nodes with ZooKeeper's interface: TangoZK (Tango, section 6.3). */
 
 import { checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
+import { warnOfSurplus } from '../../common/ignored-arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredFields } from '../../common/unknown-format.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
@@ -184,6 +185,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_NO_NODE` if the node does not exist.
    */
   children(path: string): string[] {
+    warnOfSurplus('namespace.children', arguments, 1);
     checkPath(path);
     for (const key of existenceKeys(path, (node) => this.#tree.has(node))) this.ready(key);
     this.ready(namesKey(path));
@@ -227,11 +229,13 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    *   encoded.
    */
   set(path: string, data: T, version = ANY_VERSION): Promise<Stat> {
+    warnOfSurplus('namespace.set', arguments, 3);
     return this.#change(() => setOperation(path, data, version));
   }
 
   /** Replaces a node's data and blocks until the change is in the log. See {@link set}. */
   setSync(path: string, data: T, version = ANY_VERSION): Stat {
+    warnOfSurplus('namespace.setSync', arguments, 3);
     return this.#changeBlocking(setOperation(path, data, version));
   }
 
@@ -245,11 +249,13 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_INVALID_ARGUMENT` if the path is the root, or `version` is not an integer of at least -1.
    */
   delete(path: string, version = ANY_VERSION): Promise<void> {
+    warnOfSurplus('namespace.delete', arguments, 2);
     return this.#change(() => deleteOperation(path, version));
   }
 
   /** Deletes a node and blocks until the change is in the log. See {@link delete}. */
   deleteSync(path: string, version = ANY_VERSION): void {
+    warnOfSurplus('namespace.deleteSync', arguments, 2);
     this.#changeBlocking(deleteOperation(path, version));
   }
 
@@ -279,11 +285,13 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * ```
    */
   multi(changes: readonly NodeChange<T>[]): Promise<NodeResult[]> {
+    warnOfSurplus('namespace.multi', arguments, 1);
     return this.#change(() => multiOperation(changes, this.#holdSession));
   }
 
   /** Applies several changes atomically and blocks until they are in the log. See {@link multi}. */
   multiSync(changes: readonly NodeChange<T>[]): NodeResult[] {
+    warnOfSurplus('namespace.multiSync', arguments, 1);
     return this.#changeBlocking(multiOperation(changes, this.#holdSession));
   }
 
@@ -544,6 +552,9 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * conflicts with changes to the children only if it reads these fields.
    */
   #stat(path: string): Stat | undefined {
+    // The getters return the values of this moment, which must include earlier transactions in flight.
+    const { id, time } = this.#binding;
+    if (time?.body?.isChangedEarlier(id, namesKey(path))) this.ready(namesKey(path));
     const stat = this.#tree.stat(path);
     if (stat === undefined || !this.#binding.isInBody()) return stat;
     for (const field of ['cversion', 'pzxid', 'numChildren'] as const) {

@@ -19,7 +19,7 @@ const JEST = [join(MODULES, 'jest/bin/jest.js'), '--json', '--detectOpenHandles'
 const VITEST = [join(MODULES, 'vitest/vitest.mjs'), 'run', '--reporter=json', '--globals'];
 const IS_ENABLED = process.env.RUNNERS === '1';
 /** The number of tests in test-runners/project/scenarios.cjs. */
-const SCENARIOS = 17;
+const SCENARIOS = 18;
 
 const runners = suite('test runners');
 const test = onlyIf(IS_ENABLED, runners);
@@ -39,22 +39,25 @@ runners.after(() => {
   if (project !== '') rmSync(project, { recursive: true, force: true });
 });
 
-/** Asserts that a runner passes the scenarios in each of its `files`, reports no open handle, and exits. */
-async function passes(args: readonly string[], files = 1): Promise<void> {
+/** Asserts that a runner passes this number of tests, reports no open handle, and exits. */
+async function passes(args: readonly string[], tests = SCENARIOS): Promise<void> {
   const options = { cwd: project, timeout: 240_000 };
   const running = promisify(execFile)(process.execPath, [...args, '--testTimeout=60000'], options);
   const { stdout, stderr } = await running.catch((error) => {
     throw new Error(`${error.message}${error.stdout}`);
   });
   const { numPassedTests, openHandles = [] } = JSON.parse(stdout);
-  assert.equal([numPassedTests, openHandles], [files * SCENARIOS, []], stderr);
+  assert.equal([numPassedTests, openHandles], [tests, []], stderr);
 }
 
 test('Jest with require, in the environments node and jsdom of one process', () =>
-  passes([...JEST, 'require.spec', 'jsdom.spec'], 2));
+  passes([...JEST, 'require.spec', 'jsdom.spec'], 2 * SCENARIOS));
 
 test('Jest with fake timers that are installed before the package loads', () =>
   passes([...JEST, '--config={"fakeTimers":{"enableGlobally":true}}', 'require.spec']));
+
+test('Jest can free a test file after close()', () =>
+  passes([JEST[0], '--json', '--transform={}', '--detectLeaks', 'leaks.spec'], 1));
 
 test('Jest with import', () => passes(['--experimental-vm-modules', ...JEST, 'import.spec']));
 

@@ -71,6 +71,14 @@ checks('finds a trim mark that is raised outside trims.ts', () => {
   assert.equal(found(checkText, files), ['runtime/a.ts:1']);
 });
 
+checks('finds uses of the global Date in the library', () => {
+  const text = 'Date.now();\nnew Date(1);\nat.getTime();\nconst at: Date = new RealDate(1);';
+  assert.equal(
+    found(checkText, { 'adapters/a.ts': text, 'bench/a.ts': text }),
+    [1, 2, 3].map((line) => `adapters/a.ts:${line}`),
+  );
+});
+
 checks('finds ambient effects in the library, and exceptions for missing files', () => {
   const effects = `Date.now();\nnew Date();\nperformance.now();\nsetTimeout(f, 1);\nMath.random();
     import { open } from 'node:fs/promises';`;

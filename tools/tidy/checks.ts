@@ -41,10 +41,17 @@ const TEXT_RULES: readonly TextRule[] = [
     problem: "A worker's entry point must not have a top-level await. Call an async function.",
     skipsComments: true,
   },
+  {
+    paths:
+      /^(?!.*(?:\.test\.|\/testing\/))(?:shared-memory|actors|runtime|tango-objects|adapters)\/.*\.ts$/,
+    pattern: /\b(?:new|instanceof) Date\b|(?<!globalThis\.)\bDate\.\w|\.(?:getTime|toISOString)\(/g,
+    problem: 'Use common/dates.ts, because a test may replace Date and its methods.',
+    skipsComments: true,
+  },
 ];
 
 // `new Date(time)` does not read the clock, and a method named setTimeout is not the global timer.
-const CLOCK = /\b(?:Date\.now|performance\.now|new Date\b(?!\([^)]))/;
+const CLOCK = /\b(?:Date\.now|clockMs|systemMs|performance\.now|new (?:Real)?Date\b(?!\([^)]))/;
 const TIMER = /(?<![\w.#])set(?:Timeout|Interval|Immediate)\b/;
 const AMBIENT_EFFECTS: TextRule = {
   paths:

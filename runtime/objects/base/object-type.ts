@@ -1,5 +1,6 @@
 /** Object classes: validation of types and names, instantiation, and comparison of options. */
 import { isDeepStrictEqual, types } from 'node:util';
+import { timeOf } from '../../../common/dates.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { invalid } from '../records/log.ts';
 import { classOf } from '../values/value-class.ts';
@@ -221,7 +222,7 @@ function comparableCopy(options: unknown): unknown {
 
 /** Returns the time of a Date, a copy of a Map or a Set, and undefined for any other object. */
 function contentsOf(value: object, copyOf: (element: unknown) => unknown): unknown {
-  if (types.isDate(value)) return value.getTime();
+  if (types.isDate(value)) return timeOf(value);
   if (types.isSet(value)) return new Set(Array.from(value, copyOf));
   if (!types.isMap(value)) return undefined;
   return new Map(Array.from(value, ([key, element]) => [copyOf(key), copyOf(element)]));

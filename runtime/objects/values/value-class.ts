@@ -1,5 +1,6 @@
 /** Identifies the built-in class of an object, even if it comes from another realm such as a vm context. */
 import { types } from 'node:util';
+import { RealDate } from '../../../common/dates.ts';
 import { BYTE_CLASSES } from './value-format.ts';
 
 const CLASSES = ['Object', 'Array', 'Map', 'Set', 'Date', 'RegExp', ...BYTE_CLASSES] as const;
@@ -12,7 +13,7 @@ export function classOf(value: object): ValueClass | undefined {
   if (prototype === null || prototype === Object.prototype) return 'Object';
   if (prototype === Buffer.prototype) return 'Buffer';
   // Next.js replaces Date.prototype.constructor, so nativeClass() would not recognize dates.
-  if (prototype === Date.prototype) return 'Date';
+  if (prototype === RealDate.prototype) return 'Date';
   return nativeClass(prototype.constructor, prototype) ?? fakeDate(value);
 }
 
@@ -29,9 +30,10 @@ function nativeClass(ctor: unknown, prototype: object): ValueClass | undefined {
   return isNative ? CLASSES.find((name) => name === ctor.name) : undefined;
 }
 
-/** Recognizes the dates of fake timers, which subclass Date but keep the real Date as `constructor`. */
+/** Recognizes the dates of fake timers, whose class is the global Date or claims to be the real one. */
 function fakeDate(value: object): 'Date' | undefined {
   if (!types.isDate(value)) return undefined;
+  if (Object.getPrototypeOf(value) === globalThis.Date.prototype) return 'Date';
   const ctor = value.constructor;
   return nativeClass(ctor, ctor?.prototype) === 'Date' ? 'Date' : undefined;
 }

@@ -3,6 +3,7 @@
  * jumps.
  */
 import { mock } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { install } from '@sinonjs/fake-timers';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -81,5 +82,18 @@ async function useAll(logs: OpenedLogs, { tick }: Fakes): Promise<void> {
   assert.is(await pool.run('same', 4), 4);
   await pool.close();
 }
+
+fakeTimers('a stored date is deeply equal to a date of the fake clock', async () => {
+  const logs = new OpenedLogs();
+  const map = await (await logs.open()).map('dates');
+  const clock = install({ toFake: ['Date'] });
+  try {
+    await map.set(1, new Date(5));
+    assert.ok(isDeepStrictEqual(map.get(1), new Date(5)));
+  } finally {
+    clock.uninstall();
+    await logs.close();
+  }
+});
 
 fakeTimers.run();

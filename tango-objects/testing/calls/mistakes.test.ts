@@ -53,6 +53,19 @@ test('update() rejects a function that modifies its copy and returns nothing', a
   }
 });
 
+test('update() stores any other result of undefined, and warns once per map', async () => {
+  const tango = await logs.open();
+  for (const [i, value] of [100, 'ann', false, null, {}, undefined].entries()) {
+    for (const fn of [() => {}, (_value: unknown) => {}]) {
+      const map = await tango.map(`map ${i}.${fn.length}`);
+      if (value !== undefined) await map.set(1, value);
+      const first = await warningsOf('TANGO_UPDATE_UNDEFINED', () => map.update(1, fn));
+      assert.equal([first.length, [...map]], [1, [[1, undefined]]]);
+      assert.equal(await warningsOf('TANGO_UPDATE_UNDEFINED', () => map.updateSync(2, fn)), []);
+    }
+  }
+});
+
 test('update() notices a change of private fields through the codec', async () => {
   class Tally {
     #count = 0;

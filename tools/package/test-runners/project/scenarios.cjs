@@ -126,6 +126,32 @@ function adapterTests(clock, load) {
     await expires(hit, hit, 2, 1);
   });
 
+  test('stores and adapters work with a stub of Date', async () => {
+    const { open } = await load('tangolog');
+    const sessions = (await load('tangolog/express-session')).store(await tango.map('stubbed'));
+    const hits = (await load('tangolog/express-rate-limit')).store(await tango.map('hits'));
+    hits.init({ windowMs: HOUR_MS });
+    const [original, fixed, at] = [Date, new Date(1e12), new Date(5)];
+    globalThis.Date = function Stub() {
+      return fixed;
+    };
+    try {
+      await promisify(sessions.set).call(sessions, 'id', { user: 'ann' });
+      expect((await promisify(sessions.get).call(sessions, 'id')).user).toBe('ann');
+      expect(+(await hits.increment('ann')).resetTime).toBeGreaterThan(original.now());
+      for (const options of Object.values(PLACES)) {
+        const other = await open(options());
+        const map = await other.map('map');
+        await map.set(1, { at }, { ttlMs: HOUR_MS });
+        expect(+map.get(1).at).toBe(5);
+        await (await other.jobs('jobs')).add(1, { key: 'hourly', cron: '30 * * * *' });
+        await other.close();
+      }
+    } finally {
+      globalThis.Date = original;
+    }
+  });
+
   test('abstract-level', async () => {
     const { TangoLevel } = await load('tangolog/abstract-level');
     const db = new TangoLevel(await tango.sortedMap('level'), { valueEncoding: 'json' });

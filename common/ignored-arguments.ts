@@ -1,0 +1,113 @@
+/**
+ * Warns about an argument that a method does not use, although the caller seems to have meant it, as in
+ * `set.add(value, { ttlMs })` or `set.clear(value)`. The call proceeds, because a method also receives
+ * surplus arguments when it serves as a callback or an event listener (docs/guides/objects.md#arguments).
+ */
+import { constants } from 'node:os';
+import { show } from './arguments.ts';
+
+type Arguments = ArrayLike<unknown>;
+
+/** The names of options for expiry, in this library and in other stores. */
+const EXPIRY_OPTION = /^(?:ttl|expir|maxAge|[ep]x$)/i;
+/** The names that distinguish other options from the data of an event. */
+const OPTION =
+  /^(?:durability|timeout|delay|priority|limit|offset|reverse|prefix|recursive|version|[nx]x)(?:Ms)?$/i;
+
+const warnedMethods = new Set<string>();
+/** The methods that have been called with an element and the index 0, as `Array.from()` calls them. */
+const indexedMethods = new Set<string>();
+
+/** Warns if a method with `count` parameters has received further values or options. */
+export function warnOfSurplus(method: string, args: Arguments, count: number): void {
+  if (args.length <= count || warnedMethods.has(method) || isCallback(method, args)) return;
+  if (count === 0 ? isSelector(args[0]) : areMeant(args, count)) warn(method, args[count]);
+}
+
+/** Like warnOfSurplus(), for `clear()`. An iteration has no reason to clear once for each element. */
+export function warnOfMember(method: string, args: Arguments): void {
+  if (isSelector(args[0]) && !isSignal(args)) warn(method, args[0]);
+}
+
+/** Like warnOfSurplus(), for a method without parameters that is often a listener, such as `close()`. */
+export function warnOfOptions(method: string, args: Arguments): void {
+  if (isOptions(args[0]) && !isIteration(args)) warn(method, args[0]);
+}
+
+/** Warns if a method that adds all its arguments is about to add `{ ttlMs }` as an element. */
+export function warnOfTrailingOptions(method: string, values: readonly unknown[]): void {
+  if (values.length < 2 || !isExpiry(values.at(-1)) || isExpiry(values.at(-2))) return;
+  warn(method, values.at(-1), 'has no options, and adds them as an element');
+}
+
+/** Returns the names of the defined properties of an object literal of any realm, and otherwise none. */
+export function optionNamesOf(options: unknown): string[] {
+  if (!isPlain(options)) return [];
+  return Object.keys(options).filter((name) => options[name] !== undefined);
+}
+
+export function isPlain(value: unknown): value is Record<string, unknown> {
+  if (typeof value !== 'object' || value === null) return false;
+  return Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype) === null;
+}
+
+function isCallback(method: string, args: Arguments): boolean {
+  if (isIteration(args) || isSignal(args)) return true;
+  if (args.length !== 2) return false;
+  if (args[1] === 0) indexedMethods.add(method);
+  // The methods of a stream pass `{ signal }` after the element.
+  if (typeof args[1] !== 'number') return optionNamesOf(args[1]).join() === 'signal';
+  return indexedMethods.has(method);
+}
+
+/** forEach() and map() pass an element, its index or key, and the collection. */
+function isIteration(args: Arguments): boolean {
+  return args.length === 3 && typeof args[2] === 'object' && Symbol.iterator in Object(args[2]);
+}
+
+function isSignal(args: Arguments): boolean {
+  return typeof args[0] === 'string' && Object.hasOwn(constants.signals, args[0]);
+}
+
+/** Whether the value can name or describe elements, unlike an event, an error or a socket. */
+function isSelector(value: unknown): boolean {
+  if (typeof value !== 'object') return value !== undefined;
+  const tag = Object.prototype.toString.call(value);
+  return /(?:Array|Date|RegExp|Map|Set)\]$/.test(tag) || optionNamesOf(value).length > 0;
+}
+
+/** Whether the surplus arguments are options, or further keys, members or amounts. */
+function areMeant(args: Arguments, count: number): boolean {
+  const isMore = (value: unknown): boolean =>
+    typeof value === 'number' || (typeof value === 'string' && typeof args[0] === 'string');
+  return isOptions(args[count]) || Array.from(args).slice(count).every(isMore);
+}
+
+function isOptions(value: unknown): boolean {
+  return optionNamesOf(value).some((name) => EXPIRY_OPTION.test(name) || OPTION.test(name));
+}
+
+function isExpiry(value: unknown): boolean {
+  const names = optionNamesOf(value);
+  return names.length === 1 && EXPIRY_OPTION.test(names[0]);
+}
+
+/** Shows no strings, because a member may be a secret, such as a token. */
+function warn(method: string, argument: unknown, problem = 'ignores an argument'): void {
+  if (warnedMethods.has(method)) return;
+  warnedMethods.add(method);
+  const names = optionNamesOf(argument);
+  const value = typeof argument === 'string' ? 'a string' : show(argument);
+  const shown = names.length > 0 ? `{ ${names.join(', ')} }` : value;
+  process.emitWarning(`${method}() ${problem}: argument=${shown}; ${remedyFor(method, names)}`, {
+    type: 'TangoWarning',
+    code: 'TANGO_ARGUMENT_IGNORED',
+  });
+}
+
+function remedyFor(method: string, options: readonly string[]): string {
+  if (options.some((name) => EXPIRY_OPTION.test(name)))
+    return 'only the entries of a map can expire, as in map.set(key, value, { ttlMs })';
+  const remedy = 'remove the argument or, for a listener, call the method from an arrow function';
+  return method.includes('.clear') ? `all elements are deleted, so ${remedy}` : remedy;
+}
