@@ -1,8 +1,7 @@
 /** `tangolog/express-rate-limit`: rate limits that are enforced across all threads. */
 import type { ClientRateLimitInfo, Store } from 'express-rate-limit';
 import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
-import type { GivenMap } from './maps.ts';
-import { newDate } from './maps.ts';
+import { type GivenMap, newDate } from './maps.ts';
 import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
 
 type HitMap = GivenMap<string, number>;

@@ -1,7 +1,7 @@
 /**
  * Dates and the time of day, for code that runs in an application's tests. A test may replace the global
  * `Date` or its methods, before or after the library loads, with a fake clock or with a stub that does not
- * work. Only clockMs() and newDate() follow a replacement.
+ * work. Only clockMs() takes the time from a replacement.
  */
 import { types } from 'node:util';
 import { runInNewContext } from 'node:vm';
@@ -11,6 +11,9 @@ import { mainGlobal } from './sandbox.ts';
 export const RealDate: DateConstructor = builtInDateOf(globalThis);
 
 const [getTime, toISOString] = [builtInMethod('getTime'), builtInMethod('toISOString')];
+
+/** The class of decoded dates: RealDate, or a subclass that a test installed before the library loaded. */
+export const LoadedDate: DateConstructor = isWorkingSubclass(Date) ? Date : RealDate;
 
 export function timeOf(date: Date): number {
   return getTime.call(date);
@@ -22,9 +25,8 @@ export function timeOf(date: Date): number {
  */
 export function newDate(time: number): Date {
   const [date, Current] = [new RealDate(time), globalThis.Date];
-  const isFake =
-    Current !== RealDate && Current.prototype instanceof RealDate && date instanceof Current;
-  return isFake ? new Current(time) : date;
+  if (Current === RealDate || !isWorkingSubclass(Current)) return date;
+  return Current === LoadedDate || date instanceof Current ? new Current(time) : date;
 }
 
 /** Formats milliseconds since 1970 as in ISO 8601. Returns undefined if no Date can have this time. */
@@ -61,6 +63,12 @@ export function withBuiltInDate<T>(call: (BuiltIn: DateConstructor) => T): T {
     Reflect.set(mainGlobal, 'Date', current);
     Reflect.set(prototype, 'getTime', currentGetTime);
   }
+}
+
+function isWorkingSubclass(Class: DateConstructor): boolean {
+  if (!(Class.prototype instanceof RealDate)) return false;
+  const date = new Class(1);
+  return types.isDate(date) && timeOf(date) === 1;
 }
 
 function builtInMethod<Name extends keyof Date & string>(name: Name): Date[Name] {

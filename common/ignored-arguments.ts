@@ -9,14 +9,14 @@ import { show } from './arguments.ts';
 type Arguments = ArrayLike<unknown>;
 
 /** The names of options for expiry, in this library and in other stores. */
-const EXPIRY_OPTION = /^(?:ttl|expir|maxAge|[ep]x$)/i;
+const EXPIRY_OPTION = /^(?:ttl|expir(?!ed)|maxAge|[ep]x$)/i;
 /** The names that distinguish other options from the data of an event. */
 const OPTION =
-  /^(?:durability|timeout|delay|priority|limit|offset|reverse|prefix|recursive|version|[nx]x)(?:Ms)?$/i;
+  /^(?:durability|timeout|delay|priority|limit|offset|reverse|prefix|recursive|[nx]x)(?:Ms)?$|version$/i;
 
 const warnedMethods = new Set<string>();
-/** The methods that have been called with an element and the index 0, as `Array.from()` calls them. */
-const indexedMethods = new Set<string>();
+/** `Array.from()` passes an element and 0, 1, 2 and so on. This is the next such index for each method. */
+const nextIndexes = new Map<string, number>();
 
 /** Warns if a method with `count` parameters has received further values or options. */
 export function warnOfSurplus(method: string, args: Arguments, count: number): void {
@@ -36,7 +36,7 @@ export function warnOfOptions(method: string, args: Arguments): void {
 
 /** Warns if a method that adds all its arguments is about to add `{ ttlMs }` as an element. */
 export function warnOfTrailingOptions(method: string, values: readonly unknown[]): void {
-  if (values.length < 2 || !isExpiry(values.at(-1)) || isExpiry(values.at(-2))) return;
+  if (values.length < 2 || !hasOnlyOptions(values.at(-1)) || isOptions(values.at(-2))) return;
   warn(method, values.at(-1), 'has no options, and adds them as an element');
 }
 
@@ -54,10 +54,11 @@ export function isPlain(value: unknown): value is Record<string, unknown> {
 function isCallback(method: string, args: Arguments): boolean {
   if (isIteration(args) || isSignal(args)) return true;
   if (args.length !== 2) return false;
-  if (args[1] === 0) indexedMethods.add(method);
   // The methods of a stream pass `{ signal }` after the element.
   if (typeof args[1] !== 'number') return optionNamesOf(args[1]).join() === 'signal';
-  return indexedMethods.has(method);
+  const next = nextIndexes.get(method) ?? 0;
+  if (args[1] === next) nextIndexes.set(method, next + 1);
+  return args[1] <= next;
 }
 
 /** forEach() and map() pass an element, its index or key, and the collection. */
@@ -71,7 +72,7 @@ function isSignal(args: Arguments): boolean {
 
 /** Whether the value can name or describe elements, unlike an event, an error or a socket. */
 function isSelector(value: unknown): boolean {
-  if (typeof value !== 'object') return value !== undefined;
+  if (typeof value !== 'object') return value !== undefined && typeof value !== 'boolean';
   const tag = Object.prototype.toString.call(value);
   return /(?:Array|Date|RegExp|Map|Set)\]$/.test(tag) || optionNamesOf(value).length > 0;
 }
@@ -79,17 +80,21 @@ function isSelector(value: unknown): boolean {
 /** Whether the surplus arguments are options, or further keys, members or amounts. */
 function areMeant(args: Arguments, count: number): boolean {
   const isMore = (value: unknown): boolean =>
-    typeof value === 'number' || (typeof value === 'string' && typeof args[0] === 'string');
+    isSelector(value) && !isPlain(value) && typeof value !== 'function';
   return isOptions(args[count]) || Array.from(args).slice(count).every(isMore);
 }
 
 function isOptions(value: unknown): boolean {
-  return optionNamesOf(value).some((name) => EXPIRY_OPTION.test(name) || OPTION.test(name));
+  return optionNamesOf(value).some(isOptionName);
 }
 
-function isExpiry(value: unknown): boolean {
+function hasOnlyOptions(value: unknown): boolean {
   const names = optionNamesOf(value);
-  return names.length === 1 && EXPIRY_OPTION.test(names[0]);
+  return names.length > 0 && names.every(isOptionName);
+}
+
+function isOptionName(name: string): boolean {
+  return EXPIRY_OPTION.test(name) || OPTION.test(name);
 }
 
 /** Shows no strings, because a member may be a secret, such as a token. */
@@ -109,5 +114,7 @@ function remedyFor(method: string, options: readonly string[]): string {
   if (options.some((name) => EXPIRY_OPTION.test(name)))
     return 'only the entries of a map can expire, as in map.set(key, value, { ttlMs })';
   const remedy = 'remove the argument or, for a listener, call the method from an arrow function';
-  return method.includes('.clear') ? `all elements are deleted, so ${remedy}` : remedy;
+  return /^(?:set|list|queue)\.clear/.test(method)
+    ? `all elements are deleted, so ${remedy}`
+    : remedy;
 }

@@ -101,7 +101,7 @@ export function* existenceKeys(
   if (!nodeExists(path) && isNumbered(path)) yield numbersKey(parentOf(path));
 }
 
-function nodeOperationsOf(operation: Operation): readonly NodeOperation[] | undefined {
+export function nodeOperationsOf(operation: Operation): readonly NodeOperation[] | undefined {
   if (operation[0] === MULTI) return operation[1];
   return operation[0] === END_SESSION ? undefined : [operation];
 }

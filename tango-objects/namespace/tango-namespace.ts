@@ -40,6 +40,7 @@ import {
   existenceKeys,
   namesKey,
   nodeKey,
+  nodeOperationsOf,
   numbersKey,
   readKeys,
   writtenKeys,
@@ -175,6 +176,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     this.ready(nodeKey(path));
     // A sequential create may produce this path without writing its node key: see node-keys.ts.
     if (!this.#tree.has(path) && isNumbered(path)) this.ready(numbersKey(parentOf(path)));
+    this.#prepareStat(path);
     return this.#stat(path);
   }
 
@@ -518,6 +520,9 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    */
   #changeInTransaction<R>(operation: Operation): R {
     for (const key of readKeys(operation, (path) => this.#tree.has(path))) this.ready(key);
+    for (const [kind, path] of nodeOperationsOf(operation) ?? [])
+      if (kind === SET) this.#prepareStat(path);
+    // Nothing may call ready() in the dry run: it can open an undo scope that outlasts the dry run's.
     const result = this.#tree.dryRun(() => this.#applyOperation(operation, this.#context()));
     const checked = this.#resultOf<R>(result, operation);
     this.writeSync(operation, writtenKeys(operation));
@@ -547,14 +552,17 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return new NodeRejection('ERR_SESSION_EXPIRED', created[1]);
   }
 
+  /** Makes the children that earlier transactions in flight have changed visible to #stat(). */
+  #prepareStat(path: string): void {
+    const { id, time } = this.#binding;
+    if (time?.body?.isChangedEarlier(id, namesKey(path))) this.ready(namesKey(path));
+  }
+
   /**
    * Returns a node's Stat. In a transaction, the fields about children are getters, so the transaction
    * conflicts with changes to the children only if it reads these fields.
    */
   #stat(path: string): Stat | undefined {
-    // The getters return the values of this moment, which must include earlier transactions in flight.
-    const { id, time } = this.#binding;
-    if (time?.body?.isChangedEarlier(id, namesKey(path))) this.ready(namesKey(path));
     const stat = this.#tree.stat(path);
     if (stat === undefined || !this.#binding.isInBody()) return stat;
     for (const field of ['cversion', 'pzxid', 'numChildren'] as const) {

@@ -1,6 +1,6 @@
 /** Identifies the built-in class of an object, even if it comes from another realm such as a vm context. */
 import { types } from 'node:util';
-import { RealDate } from '../../../common/dates.ts';
+import { LoadedDate, RealDate } from '../../../common/dates.ts';
 import { BYTE_CLASSES } from './value-format.ts';
 
 const CLASSES = ['Object', 'Array', 'Map', 'Set', 'Date', 'RegExp', ...BYTE_CLASSES] as const;
@@ -13,7 +13,7 @@ export function classOf(value: object): ValueClass | undefined {
   if (prototype === null || prototype === Object.prototype) return 'Object';
   if (prototype === Buffer.prototype) return 'Buffer';
   // Next.js replaces Date.prototype.constructor, so nativeClass() would not recognize dates.
-  if (prototype === RealDate.prototype) return 'Date';
+  if (prototype === RealDate.prototype || prototype === LoadedDate.prototype) return 'Date';
   return nativeClass(prototype.constructor, prototype) ?? fakeDate(value);
 }
 

@@ -6,13 +6,14 @@ import * as assert from 'uvu/assert';
 
 const test = suite('stubs of Date');
 
-const INDEX = new URL('../../../index.js', import.meta.url);
+const LOAD = `const { open } = await import('${new URL('../../../index.js', import.meta.url)}')`;
 
 const STUBS = [
   'globalThis.Date = function () { return fixed; }',
   'globalThis.Date = function () { return { getTime: () => 1 }; }',
   'globalThis.Date = () => fixed',
   'globalThis.Date = class extends Real { constructor() { super(1e12); } }',
+  'globalThis.Date = class extends Real { static now = () => 1e12; }',
   'Date.now = () => {}',
   'Date.now = () => fixed',
   "Object.assign(Date.prototype, { getTime: () => 1, toISOString: () => 'now' })",
@@ -35,16 +36,28 @@ const USE = `
   ]));
   await tango.close();`;
 
+async function outputOf(...statements: string[]): Promise<unknown> {
+  const program = `const [Real, fixed] = [Date, new Date(1e12)]; ${statements.join(';')}`;
+  const args = ['--input-type=module', '-e', program];
+  return JSON.parse(
+    (await promisify(execFile)(process.execPath, args, { timeout: 60_000 })).stdout,
+  );
+}
+
+test('dates belong to a subclass that was installed before the library loaded', async () => {
+  const read = `
+    const tango = await open();
+    const maps = [await tango.map('a'), await tango.map('b', { values: 'log' })];
+    for (const map of maps) await map.set(1, new Date(5));
+    console.log(String(maps.every((map) => map.get(1) instanceof Date)));
+    await tango.close();`;
+  assert.is(await outputOf('globalThis.Date = class extends Real {}', LOAD, read), true);
+});
+
 for (const stub of STUBS) {
   test(stub, async () => {
-    const load = `const { open } = await import('${INDEX}')`;
-    const runs = [`${load}; ${stub}`, `${stub}; ${load}`].map((start) => {
-      const program = `const [Real, fixed] = [Date, new Date(1e12)]; ${start}; ${USE}`;
-      const args = ['--input-type=module', '-e', program];
-      return promisify(execFile)(process.execPath, args, { timeout: 60_000 });
-    });
-    for (const { stdout } of await Promise.all(runs))
-      assert.equal(JSON.parse(stdout), [[1, 3, 2, 4], 1_800_000, true, true]);
+    for (const output of await Promise.all([outputOf(LOAD, stub, USE), outputOf(stub, LOAD, USE)]))
+      assert.equal(output, [[1, 3, 2, 4], 1_800_000, true, true]);
   });
 }
 

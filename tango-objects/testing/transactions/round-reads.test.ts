@@ -1,8 +1,10 @@
 /** What the functions of a round see of each other's changes, and what their reads cost in the log. */
 
+import fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { TimeSlice } from '../../../runtime/log/time-slices.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
 import { atLocation, LOCATIONS, LogLocations } from '../contract/places.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
@@ -75,6 +77,11 @@ async function pairsOn(tango: Tango): Promise<Pair[]> {
     [() => nodes.createSync('/a/b'), () => nodes.children('/a'), ['b']],
     [() => nodes.createSync('/a/c'), () => nodes.exists('/a')?.numChildren, 2],
     [() => nodes.createSync('/d'), () => nodes.createSync('/d/e'), '/d/e'],
+    [
+      () => nodes.createSync('/a/f'),
+      () => [nodes.setSync('/a', 2).numChildren, nodes.setSync('/d', 1).version],
+      [3, 1],
+    ],
     [() => ledgers.createSync(), () => ledgers.last(0), -1],
     [() => ledgers.appendSync(0, Buffer.of(7)), () => ledgers.read(0)[0][0], 7],
     [() => ledgers.createSync(), () => ledgers.appendSync(1, Buffer.of(7)), 0],
@@ -102,6 +109,76 @@ for (const place of LOCATIONS) {
     }
   });
 }
+
+type Call = (n: number) => unknown;
+
+/** Returns calls on new objects whose changes a round must commit before it can use them. */
+async function callsOn(tango: Tango, round: number): Promise<Call[]> {
+  const name = `round ${round}`;
+  if (round % 4 === 0) {
+    const [ledgers, words] = [await tango.ledgers(name), await tango.object(Words, `${name}w`)];
+    return [
+      () => ledgers.createSync(),
+      (n) => ledgers.appendSync(n, Buffer.of(n)),
+      (n) => ledgers.read(n).join(),
+      (n) => ledgers.deleteSync(n + 1),
+      (n) => words.add(`${n}`),
+      () => words.text,
+    ];
+  }
+  const nodes = await tango.namespace(name);
+  const countsOf = (stat: unknown) => [Object(stat).version, Object(stat).numChildren];
+  return [
+    (n) => nodes.createSync(`/${n}`),
+    (n) => nodes.createSync(`/${n}/a`),
+    (n) => nodes.createSync(`/${n}/s`, 0, { sequential: true }),
+    (n) => nodes.deleteSync(`/${n}/a`),
+    (n) => nodes.children(`/${n}`),
+    (n) => countsOf(nodes.exists(`/${n}`)),
+    (n) => countsOf(nodes.setSync(`/${n}`, n)),
+    (n) =>
+      nodes
+        .multiSync([
+          { set: '/', data: n },
+          { set: `/${n}`, data: n },
+        ])
+        .map(countsOf),
+    (n) => nodes.moveSync(`/${n}`, nodes, `/${1 - n}`),
+  ];
+}
+
+test(`every attempt in a shared store sees what a serial call sees, SEED=${SEED}`, async () => {
+  const shared = await logs.open(await locations.newLog('in a shared directory'));
+  const serial = await logs.open();
+  const steps = fc.array(fc.tuple(fc.nat(17), fc.nat(1), fc.nat(5)), { maxLength: 3 });
+  const numRuns = amount('RUNS', { short: 24, long: 1000 });
+  const rounds = fc.sample(fc.array(steps, { minLength: 16, maxLength: 16 }), {
+    seed: SEED,
+    numRuns,
+  });
+  for (const [round, plans] of rounds.entries()) {
+    const seenIn = async (tango: Tango): Promise<string[][]> => {
+      const calls = await callsOn(tango, round);
+      const perform = ([call, n, retains]: number[]): unknown => {
+        const results: unknown[] = [];
+        const run = () => results.push(calls[call % calls.length](n));
+        try {
+          if (retains) run();
+          else tango.transactSync(() => [run(), fail()]);
+        } catch (error) {
+          results.push(Object(error).code);
+        }
+        return results;
+      };
+      const seen = plans.map(() => new Set<string>());
+      const bodies = plans.map((plan, i) => () => seen[i].add(JSON.stringify(plan.map(perform))));
+      // A group that has discarded an attempt commits later changes one by one, so start several groups.
+      for (let i = 0; i < bodies.length; i += 4) await inFlight(tango, bodies.slice(i, i + 4));
+      return seen.map((results) => [...results]);
+    };
+    assert.equal(await seenIn(shared), await seenIn(serial));
+  }
+});
 
 test('transactions without changes append at most 128 bytes for each one with changes', async () => {
   const tango = await logs.openWithThreads({ link: 'mailbox' });
