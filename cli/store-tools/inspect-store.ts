@@ -11,6 +11,7 @@ import { holderOf } from '../../runtime/store/directory-lock.ts';
 import { listProcesses, type ProcessStats, statsOf } from '../../runtime/store/process-files.ts';
 import { limitOf, type StoreShape } from '../../runtime/store/store-shape.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
+import { type StoredIndexInfo, storedIndexesOf } from '../../tango-objects/map/stored-indexes.ts';
 import { isHidden } from '../../tango-objects/monitoring/object-info.ts';
 import { TangoRegister } from '../../tango-objects/register/tango-register.ts';
 import { progressOf, type UpgradeProgress } from '../../tango-objects/upgrades/upgrade.ts';
@@ -56,6 +57,8 @@ export interface ObjectReport {
   readonly elements: number | null;
   /** The size of the object's state in a checkpoint, or null if it is unknown. */
   readonly bytes: number | null;
+  /** The indexes in the last checkpoint. Present only for a map that is stored as a table. */
+  readonly storedIndexes?: readonly StoredIndexInfo[];
 }
 
 /** Inspects a store. Rejects like withReadOnlyStore. */
@@ -80,8 +83,14 @@ export function inspectStore(directory: string, report?: ReportProgress): Promis
       for (const object of snapshot.named()) {
         if (isHidden(object)) continue;
         const { name, type } = object;
-        const { count: elements, bytes } = await classOfObject(object).inspect(snapshot, object);
-        objects.push({ name, class: type, elements: elements ?? null, bytes: bytes ?? null });
+        const {
+          count: elements,
+          bytes,
+          table,
+        } = await classOfObject(object).inspect(snapshot, object);
+        const sizes = { elements: elements ?? null, bytes: bytes ?? null };
+        const indexes = table && type !== 'set' && { storedIndexes: storedIndexesOf(table) };
+        objects.push({ name, class: type, ...sizes, ...indexes });
       }
       const upgrades = progressOf((await snapshot.replayed(TangoRegister, UPGRADES_NAME)).object);
       return { ...facts, ...users, log, objects, ...(upgrades.begun > 0 && { upgrades }) };
@@ -119,7 +128,9 @@ export function describeStore(report: StoreReport): string {
     ...logRows(report.log),
     ...upgradeRows(report),
   ];
-  return `${formatRows(rows)}\n\n${objectTable(report.objects)}`;
+  return [formatRows(rows), objectTable(report.objects), ...indexTable(report.objects)].join(
+    '\n\n',
+  );
 }
 
 function openRows({ openIn, processes, log: { closed, cutBytes } }: StoreReport): string[][] {
@@ -167,13 +178,33 @@ function objectTable(objects: readonly ObjectReport[]): string {
   return textTable(['object', 'class', 'elements', 'bytes'], rows);
 }
 
+/** Returns no table unless the store has a large map. A string version is quoted, because "1" is not 1. */
+function indexTable(objects: readonly ObjectReport[]): string[] {
+  const rows = objects.flatMap(({ name: map, storedIndexes }) => {
+    if (storedIndexes === undefined) return [];
+    if (storedIndexes.length === 0) return [[printable(map), '(none)', '-', '-']];
+    return storedIndexes.map(({ name, version, bytes }) => [
+      printable(map),
+      printable(name),
+      typeof version === 'string' ? quoted(version) : String(version),
+      grouped(bytes),
+    ]);
+  });
+  return rows.length === 0
+    ? []
+    : [textTable(['large map', 'stored index', 'version', 'bytes'], rows)];
+}
+
 /** Quotes and escapes a name if necessary, because a terminal interprets control characters. */
 function printable(name: string): string {
-  if (/^[^\p{C}\p{Z}"]+$/u.test(name)) return name;
+  return /^[^\p{C}\p{Z}"]+$/u.test(name) ? name : quoted(name);
+}
+
+function quoted(text: string): string {
   // JSON.stringify leaves some control characters unescaped, such as bidirectional overrides and C1
   // controls.
   const escaped = (character: string): string => `\\u{${character.codePointAt(0)?.toString(16)}}`;
-  return JSON.stringify(name).replace(/\p{C}/gu, escaped);
+  return JSON.stringify(text).replace(/\p{C}/gu, escaped);
 }
 
 function formatRows(rows: readonly (readonly string[])[]): string {

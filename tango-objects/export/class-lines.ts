@@ -8,6 +8,7 @@ import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
+import type { EntryTable } from '../tables/entry-table.ts';
 
 /** The decoded properties of a line, apart from `object` and `class`. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -35,17 +36,19 @@ export interface ObjectImporter {
 /** Provides the state of objects at one log position. */
 export type ObjectSource = Pick<Snapshot, 'replayed' | 'recorded'>;
 
+export interface Inspected {
+  /** The number of elements, and the object's size in a checkpoint. Either is undefined if it is unknown. */
+  readonly count: number | undefined;
+  readonly bytes: number | undefined;
+  /** The table from which the object starts, if it has one. */
+  readonly table: EntryTable | undefined;
+}
+
 /** Inspects, exports and imports the objects of one class. */
 export interface ClassLines {
   /** The type with which an export opens the object. Absent for an application's own class. */
   readonly type?: ObjectType<unknown>;
-  /**
-   * Returns the object's element count and its size in a checkpoint. Either is undefined if it is unknown.
-   */
-  inspect(
-    snapshot: Snapshot,
-    object: NamedObject,
-  ): Promise<Record<'count' | 'bytes', number | undefined>>;
+  inspect(snapshot: Snapshot, object: NamedObject): Promise<Inspected>;
   /** Returns the fields of the object's lines. An empty collection may have none. */
   read(source: ObjectSource, object: NamedObject): Promise<LineSource>;
   /** Creates an object, and returns the importer for its lines. */

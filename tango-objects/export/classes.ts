@@ -1,8 +1,10 @@
 /** Finds the line format for an object's type: a built-in format, or the format of unknown-class.ts. */
 import { nearestWord, show } from '../../common/arguments.ts';
 import { HIDDEN_TYPES } from '../../runtime/objects/base/object-type.ts';
+import { TABLE_HOOKS, type TableBacked } from '../../runtime/objects/base/table-state.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import { BUILT_IN_TYPES, type TypeDescriptor } from '../built-in-types.ts';
+import { EntryTableHooks } from '../tables/table-hooks.ts';
 import { type ClassLines, type Fields, LineError, type ViewLines } from './class-lines.ts';
 import { unknownClass } from './unknown-class.ts';
 
@@ -51,7 +53,9 @@ function builtInClass<O>(
       const { object, player } = await snapshot.replayed(type, name);
       let bytes = 0;
       for (const piece of player.freeze().pieces) bytes += piece.length;
-      return { count: (format.count ?? countElements)?.(object), bytes };
+      const hooks = (object as TableBacked)[TABLE_HOOKS]?.();
+      const table = hooks instanceof EntryTableHooks ? hooks.table : undefined;
+      return { count: (format.count ?? countElements)?.(object), bytes, table };
     },
     async beginImport(tango, name) {
       // A full export includes the count of upgrade steps. Any other use of a hidden name is rejected.

@@ -8,11 +8,16 @@
 import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
-import { RecordedHistory, restoreState } from '../../runtime/objects/base/object-state.ts';
+import {
+  RecordedHistory,
+  restoreState,
+  startingTableOf,
+} from '../../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { ReplicatedObject } from '../../runtime/objects/base/replicated-object.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
+import { EntryTable } from '../tables/entry-table.ts';
 import {
   type ClassLines,
   checkFields,
@@ -53,7 +58,9 @@ abstract class OpaqueObject extends ReplicatedObject {
 export function unknownClass(typeName: string): ClassLines {
   return {
     async inspect(snapshot, { name }) {
-      return { count: undefined, bytes: (await snapshot.recorded(name)).length };
+      const state = await snapshot.recorded(name);
+      const table = startingTableOf(state);
+      return { count: undefined, bytes: state.length, table: table && new EntryTable(table) };
     },
     async read(source, object) {
       checkExportable(object);

@@ -23,11 +23,12 @@ import {
   tableIn,
 } from '../../../runtime/objects/base/object-state.ts';
 import { RecordKind } from '../../../runtime/objects/records/record.ts';
-import { decodeValue } from '../../../runtime/objects/values/value-codec.ts';
+import { decodeValue, encodeValue } from '../../../runtime/objects/values/value-codec.ts';
 import { amount, inLongRun, SEED, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { TangoList } from '../../../tango-objects/list/tango-list.ts';
 import { EntryTable } from '../../../tango-objects/tables/entry-table.ts';
+import { attachmentsOf } from '../../../tango-objects/tables/table-attachments.ts';
 import { FOOTER_BYTES, slotCount } from '../../../tango-objects/tables/table-layout.ts';
 import { attach, open, type Tango } from '../../../tango-objects/tango.ts';
 import { exportStore } from '../export-store.ts';
@@ -37,12 +38,13 @@ import { clipped, type Range } from './ranges.ts';
 import { describeRecovery, type RecoveryReport } from './recovery-report.ts';
 import { remainsOf } from './state-remains.ts';
 import type { SurvivingLog } from './surviving-log.ts';
-import { ENTRIES_AT } from './table-end.ts';
+import { ENTRIES_AT, readTableEnd } from './table-end.ts';
 import { fileWith, flipped, inSmallBatches, logOf, recoverFile } from './testing/damaged-stores.ts';
 
 const ROUNDS = amount('ROUNDS', { short: 1, long: 3 });
 const ROWS = 600;
 const PART_BYTES = 512;
+const PADDED_SEPARATOR_BYTES = 24;
 /** In the order of their creation, and so of their ids. */
 const NAMES = [
   'table',
@@ -61,6 +63,7 @@ const NAMES = [
   'jobs',
   'custom',
   'history',
+  'indexed table',
   'empty',
 ];
 
@@ -84,6 +87,12 @@ function valueAt(i: number): unknown {
   return [{ balance: i, note: text }, text, nested, [shared, shared], { other: Buffer.from(text) }][
     i % 5
   ];
+}
+
+function falseRows(value: number): Buffer {
+  const key = encodeValue('never stored', 'a key');
+  const row = Buffer.of(0, key.length, ...key, 1, ...encodeValue(value, 'a value'));
+  return Buffer.alloc(1000 * row.length, row);
 }
 
 async function fill(tango: Tango): Promise<void> {
@@ -119,6 +128,13 @@ async function fill(tango: Tango): Promise<void> {
   // The thread that writes the checkpoint lacks this class, and so stores a history.
   await using other = await attach(tango.handle);
   await (await other.object(Foreign, 'history')).push('a change');
+  const indexes = {
+    group: { by: (_value: unknown, key: number) => key % 3, version: 1, stored: true },
+    // The bytes of these values look like rows with unknown keys.
+    rows: { by: (_value: unknown, key: number) => falseRows(key % 2), version: 1, stored: true },
+  };
+  const indexed = await tango.map<number, unknown>('indexed table', { indexes });
+  await each(ROWS, (i) => indexed.set(i, valueAt(i)));
   await tango.map('empty');
 }
 
@@ -177,7 +193,9 @@ function remainsOfDamaged(state: Uint8Array, damaged: Uint8Array, digest: number
 }
 
 function regionsOf(state: Uint8Array): Record<string, Range> {
-  const { bytes, starts, size } = new EntryTable(tableIn(state));
+  const table = new EntryTable(tableIn(state));
+  const { bytes, starts, size, boundsAt } = table;
+  const hasAttachments = attachmentsOf(table).length > 0;
   const startsAt = ENTRIES_AT + starts.byteOffset - bytes.byteOffset;
   const slotsAt = startsAt + starts.byteLength;
   const [shapesAt, footerAt] = [slotsAt + 4 * slotCount(size), state.length - FOOTER_BYTES];
@@ -185,6 +203,7 @@ function regionsOf(state: Uint8Array): Record<string, Range> {
     0,
     ENTRIES_AT,
     ENTRIES_AT + starts[size],
+    ...(hasAttachments ? [ENTRIES_AT + boundsAt] : []),
     startsAt,
     slotsAt,
     shapesAt,
@@ -192,8 +211,12 @@ function regionsOf(state: Uint8Array): Record<string, Range> {
     state.length,
   ];
   const names = ['header', 'entries', 'bounds', 'starts', 'slots', 'shapes', 'footer'];
+  if (hasAttachments) names.splice(2, 0, 'attachments');
+  // The separator has a test of its own. If it is lost together with the offsets, a search can go astray.
+  const startOf = (i: number) =>
+    offsets[i] + (names[i] === 'attachments' ? PADDED_SEPARATOR_BYTES : 0);
   return Object.fromEntries(
-    names.map((name, i) => [name, { start: offsets[i], end: offsets[i + 1] }]),
+    names.map((name, i) => [name, { start: startOf(i), end: offsets[i + 1] }]),
   );
 }
 
@@ -290,9 +313,10 @@ states('has states in every form', () => {
     Math.min(0, sectionOf(name).digest),
   );
   assert.equal(digests, [TABLE_DIGEST, TABLE_DIGEST, TABLE_DIGEST, 0, NO_DIGEST]);
+  assert.ok('attachments' in regionsOf(readState(log, sectionOf('indexed table'))!));
 });
 
-for (const name of someOf(NAMES.slice(0, 3), 1)) {
+for (const name of [...someOf(NAMES.slice(0, 3), 1), 'indexed table']) {
   states(`rescues the intact rows of the ${name}, whichever two regions are damaged`, () => {
     const state = readState(log, sectionOf(name))!;
     const regions = Object.entries(regionsOf(state));
@@ -330,6 +354,26 @@ for (const name of someOf([...NAMES.slice(0, -1), 'index'], 1)) {
     }
   });
 }
+
+states('infers the lost footer of a table with attachments', () => {
+  const state = readState(log, sectionOf('indexed table'))!;
+  const { footer, entries } = regionsOf(state);
+  const remains = remainsOfDamaged(state, state.slice().fill(0, footer.start), TABLE_DIGEST);
+  const { starts, entriesEnd } = readTableEnd(remains);
+  assert.equal([starts.length, entriesEnd], [ROWS + 1, entries.end]);
+});
+
+states('does not search attachments for rows if the separator or the offsets are lost', () => {
+  const state = readState(log, sectionOf('indexed table'))!;
+  const { entries, attachments, starts } = regionsOf(state);
+  for (const { start, end } of [starts, { start: entries.end, end: attachments.start }]) {
+    const damaged = state
+      .slice()
+      .fill(255, start, end)
+      .fill(255, attachments.start, attachments.start + 4);
+    checkTable(state, damaged, false, `start=${start}`);
+  }
+});
 
 states('finds and reports the property names in a part that has lost its header', async () => {
   const { start, end } = rangeInFile(sectionOf('table').parts.at(-1)!);

@@ -125,6 +125,7 @@ export class RebuiltObjects {
       status: statusOf(lost, isDamaged, hasDoubts || nameInferred || referred.length > 0),
       positions: merged([...referred, ...lost, ...object.rejected.map(single)]),
       ...(stateLost && { stateLost }),
+      ...(object.storedIndexesLost && { storedIndexesLost: true }),
       ...(isNameless && { nameLost: true }),
       ...(nameInferred && { nameInferred }),
       ...(lostKeys.length > 0 && { lostKeys }),

@@ -35,6 +35,7 @@ export class RebuiltObject {
   readonly player: Player;
   /** Whether the starting state has lost elements, or could not be used at all. */
   readonly isPartial: boolean;
+  readonly storedIndexesLost: true | undefined;
   readonly doubts: Doubts;
   /** The positions of the changes that the object could not apply, because an earlier change is lost. */
   readonly rejected: number[] = [];
@@ -46,6 +47,7 @@ export class RebuiltObject {
     this.id = id;
     this.covered = start.covered;
     this.isPartial = start.isPartial === true;
+    this.storedIndexesLost = start.storedIndexesLost;
     this.doubts = start.doubts ?? {};
     const builtIn = BUILT_IN_CLASSES.find(({ typeName }) => typeName === type);
     if (builtIn === undefined) {

@@ -20,6 +20,8 @@ export interface ObjectReport extends Doubts {
   readonly positions: readonly Range[];
   /** Its state in a checkpoint is damaged, and the history that it replaced is gone. */
   readonly stateLost?: true;
+  /** Only the stored indexes of its table could not be verified. This does not affect `status`. */
+  readonly storedIndexesLost?: true;
   readonly nameLost?: true;
   /** It was created after a lost change of the directory, so its contents may be another object's. */
   readonly nameInferred?: true;
@@ -106,6 +108,7 @@ function describeLosses(report: RecoveryReport): string[] {
     damagedStreams.length > 0 ? `, in streams ${listOf(damagedStreams.map(String))}` : '';
   return [
     ...describeObjects(report),
+    ...report.objects.filter((object) => object.storedIndexesLost).map(describeLostIndexes),
     inDoubt.length > 0 &&
       `left out the transactions that may have aborted, at positions ${listOf(inDoubt.map(String))}`,
     entries === 'damaged' && `damaged: entries from log.append are lost${inStreams}`,
@@ -134,6 +137,12 @@ function describeObject(object: ObjectReport): string {
     lostEntries && `these entries are now empty: ${listOf(lostEntries.map(entryOf))}`,
   ];
   return `${status}: ${JSON.stringify(name)} (${object.class}): ${reasons.filter(Boolean).join('; ')}`;
+}
+
+function describeLostIndexes({ name, class: type, status }: ObjectReport): string {
+  const rescued = status === 'complete' ? 'every entry' : 'every entry of its checkpoint';
+  const result = `${rescued} was rescued, and opening the map builds them again`;
+  return `lost the stored indexes of ${JSON.stringify(name)} (${type}): ${result}`;
 }
 
 function summaryOf({ objects, names }: RecoveryReport): string {

@@ -1,9 +1,12 @@
 /** Chooses the state from which each object is rebuilt. */
+
+import { TABLE_DIGEST } from '../../../runtime/objects/base/object-state.ts';
 import type { DirectoryEntry } from '../../../runtime/objects/hosting/directory.ts';
 import { streamOf } from '../../../runtime/objects/records/record.ts';
 import { isKnownClass } from '../../../tango-objects/export/classes.ts';
 import { type FoundCheckpoint, readState } from './found-checkpoints.ts';
 import { partialState } from './partial-state.ts';
+import { plainTable } from './plain-table.ts';
 import { clipped, merged } from './ranges.ts';
 import { type Doubts, remainsOf } from './state-remains.ts';
 import type { Loss, StreamLosses } from './stream-losses.ts';
@@ -23,6 +26,8 @@ export interface StartingState {
   readonly state: Uint8Array | undefined;
   /** Whether the state lacks the elements of lost parts. */
   readonly isPartial?: boolean;
+  /** Whether the state is a whole table without its damaged attachments. */
+  readonly storedIndexesLost?: true;
   /** Present if the state comes from a damaged checkpoint. */
   readonly doubts?: Doubts;
 }
@@ -38,8 +43,11 @@ export function intactState(
   for (const { covered, sections, isVerified } of checkpoints) {
     if (covered > coveredMax || covered <= since) continue;
     const section = sections.get(id);
-    const state = section && readState(log, section);
+    const isConfirmed = section !== undefined && (isVerified || section.digest !== TABLE_DIGEST);
+    const state = isConfirmed ? readState(log, section) : undefined;
     if (state !== undefined || (section === undefined && isVerified)) return { covered, state };
+    const plain = section && plainTable(log, section);
+    if (plain !== undefined) return { covered, state: plain, storedIndexesLost: true };
   }
   return { covered: since, state: undefined };
 }
@@ -84,8 +92,9 @@ export function startingStates(
 }
 
 /**
- * Removes the sections of an unverified index that nothing confirms. A digest confirms the list of parts. The
- * ids are confirmed if every object has a section, because a wrong id would leave one object without.
+ * Removes the sections of an unverified index that nothing confirms. A digest confirms the list of parts, and
+ * intactState() confirms that of a table. The ids are confirmed if every object has a section, because a
+ * wrong id would leave one object without.
  */
 function withReliableSections(
   checkpoint: FoundCheckpoint,
@@ -94,7 +103,9 @@ function withReliableSections(
   const { isVerified, covered, sections } = checkpoint;
   if (isVerified) return checkpoint;
   const hasAllIds = objects.every(({ id, since }) => since >= covered || sections.has(id));
-  const reliable = [...sections].filter(([, { digest }]) => hasAllIds && digest >= 0);
+  const reliable = [...sections].filter(
+    ([, { digest }]) => hasAllIds && (digest >= 0 || digest === TABLE_DIGEST),
+  );
   return { ...checkpoint, sections: new Map(reliable) };
 }
 
