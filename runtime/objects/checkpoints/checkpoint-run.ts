@@ -36,12 +36,12 @@ import { type CheckpointElection, overtakenError } from './checkpoint-election.t
 import type { Companions } from './companions.ts';
 import { RecordAppender } from './record-appender.ts';
 import { Relocation } from './relocation.ts';
-import type { CheckpointContext, StateEncoder } from './state-encoder.ts';
+import { allowanceOf, type CheckpointContext, type StateEncoder } from './state-encoder.ts';
 import type { StateOffers } from './state-offers.ts';
 
 /**
  * The most attempts to collect the states. An attempt fails if it gets no state for an object that exists at
- * the mark, for example because the object's view could not be encoded.
+ * the mark, for example because the object's view could not be encoded, or if optional bytes do not fit.
  */
 const ATTEMPTS_MAX = 10;
 
@@ -84,6 +84,8 @@ export class CheckpointRun {
   #mark: OwnMark | undefined;
   /** The bytes appended by relocation (relocation.ts). */
   #relocated = 0;
+  /** Set once the states have turned out not to fit with their optional bytes. */
+  #omitsOptionalBytes = false;
 
   constructor(context: CheckpointContext, tools: CheckpointTools) {
     this.#context = context;
@@ -135,7 +137,9 @@ export class CheckpointRun {
   *#collect(): Procedure<Collected> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const collected = yield* this.#tryCollect(attempt === 0);
-      if (this.#isComplete(collected)) return collected;
+      if (!this.#isComplete(collected)) continue;
+      if (yield* this.#doOptionalBytesFit(collected)) return collected;
+      this.#omitsOptionalBytes = true;
     }
     const text =
       'the checkpoint failed because objects were created during every attempt; call checkpoint() again';
@@ -148,6 +152,7 @@ export class CheckpointRun {
     yield* playback.playTo(client.tail());
     this.#mark = undefined;
     encoder.clear();
+    if (this.#omitsOptionalBytes) encoder.omitOptionalBytes();
     // Objects whose values are relocated need views BEFORE the mark. Other threads are asked for the rest.
     const objectsWithReferences = relocates
       ? companions.missing().filter((object) => directory.objectOf(object)?.refers)
@@ -186,6 +191,17 @@ export class CheckpointRun {
     return mark.objects?.every((object) => states.has(object) || offered.has(object)) ?? false;
   }
 
+  /** Optional bytes count as data, so all states together must be within the allowance. */
+  *#doOptionalBytesFit({ offered }: Collected): Procedure<boolean> {
+    const { appender, encoder } = this.#tools;
+    if (![...encoder.states.values()].some((state) => state.hasOptionalBytes)) return true;
+    const sizes = [...encoder.sizes, ...Array.from(offered.values(), ({ bytes }) => bytes)];
+    if (dataBytesOf(sizes, this.#relocated) > allowanceOf(this.#context.client).bytes) return false;
+    // Only growing the file reveals a disk quota.
+    const needed = appender.footprintOf(encoder.sizes);
+    return needed <= (yield* this.#allocate(needed));
+  }
+
   /** Relocates the values that views refer to, so that their old locations can be trimmed. */
   *#relocate(companion: Playback): Procedure<void> {
     const { client, playback } = this.#context;
@@ -212,14 +228,20 @@ export class CheckpointRun {
     this.#context.client.memory.usage.setMeasured(dataBytes, usageSnapshot);
   }
 
-  /** Throws if the states do not fit. Appending some of them would use space that the next attempt needs. */
-  *#checkSpace(needed: number): Procedure<void> {
+  /** Tries to allocate `needed` bytes in the store's file, and returns the free bytes. */
+  *#allocate(needed: number): Procedure<number> {
     const { client } = this.#context;
-    const { space, memory } = client;
+    const { space } = client;
     // The file always has the reserve allocated.
     if (needed > space.reserveBytes / 2 && needed <= space.free())
       yield* allocateOnDisk(client, needed);
-    const free = Math.floor(space.free());
+    return Math.floor(space.free());
+  }
+
+  /** Throws if the states do not fit. Appending some of them would use space that the next attempt needs. */
+  *#checkSpace(needed: number): Procedure<void> {
+    const { memory } = this.#context.client;
+    const free = yield* this.#allocate(needed);
     if (needed <= free) return;
     const [code, place] = memory.sizes.hasWindow
       ? (['ERR_DISK_FULL', 'disk'] as const)

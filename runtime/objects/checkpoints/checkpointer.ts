@@ -12,6 +12,7 @@ import { isSameProcess } from '../../../shared-memory/process-table.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import { NO_DIGEST } from '../base/object-state.ts';
+import type { Player } from '../base/player.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
 import { isTrimmedError } from '../records/entry-loader.ts';
 import { type Position, type Procedure, pause, publish, unlessCancelled } from '../records/log.ts';
@@ -22,7 +23,7 @@ import { Companions } from './companions.ts';
 import { expireDue } from './due-entries.ts';
 import { RecordAppender } from './record-appender.ts';
 import { Relocation } from './relocation.ts';
-import { type CheckpointContext, StateEncoder } from './state-encoder.ts';
+import { allowanceOf, type CheckpointContext, StateEncoder } from './state-encoder.ts';
 import { StateOffers } from './state-offers.ts';
 
 /** The size of the data at one position. */
@@ -191,6 +192,7 @@ export class Checkpointer {
     const usageSnapshot = client.memory.usage.snapshot();
     yield* companions.catchUp(companion);
     encoder.clear();
+    encoder.omitOptionalBytes();
     encoder.captureHosted();
     encoder.capture(companion.players);
     yield* encoder.encode();
@@ -202,6 +204,7 @@ export class Checkpointer {
     );
     const relocation = new Relocation(client, playback.loader, appender);
     const referencedBytes = yield* relocation.bytesOf(companions.views(companion));
+    this.#addOptionalBytes(states, companions.views(companion), referencedBytes);
     const dataBytes = dataBytesOf(states.values(), referencedBytes);
     client.memory.usage.setMeasured(dataBytes, usageSnapshot);
     let nextDeadline = Number.POSITIVE_INFINITY;
@@ -209,6 +212,28 @@ export class Checkpointer {
       nextDeadline = Math.min(nextDeadline, player.nextDeadline?.() ?? nextDeadline);
     }
     return { states, dataBytes, nextDeadline };
+  }
+
+  /**
+   * Adds the optional bytes of the views' tables to `states`, if a checkpoint would have space for them. They
+   * are too expensive to compute for a measurement.
+   */
+  #addOptionalBytes(
+    states: Map<ObjectId, number>,
+    views: Iterable<[ObjectId, Player]>,
+    referencedBytes: number,
+  ): void {
+    const added = new Map<ObjectId, number>();
+    let total = dataBytesOf(states.values(), referencedBytes);
+    for (const [object, { table }] of views) {
+      const bytes = states.get(object);
+      if (!table?.isLarge || bytes === undefined) continue;
+      const { stored } = table.optionalBytes;
+      added.set(object, bytes + stored);
+      total += stored;
+    }
+    if (total > allowanceOf(this.#context.client).bytes) return;
+    for (const [object, bytes] of added) states.set(object, bytes);
   }
 
   /** Runs `procedure` with a heartbeat in shared memory at each step, to prevent a takeover (WriterWatch). */

@@ -15,6 +15,7 @@ import {
   type Procedure,
   type StreamId,
   TimeSlice,
+  untilDurableOrRejected,
 } from '../records/log.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -114,12 +115,14 @@ export class RecordAppender {
     const appends = new EntryAppends(this.#client, true, this.#copiedAt);
     const timeSlice = new TimeSlice(this.#client.context);
     const sections: Section[] = [];
-    for (const [object, { length: bytes, digest, lowest, pieces }] of states) {
+    for (const [object, { length: bytes, digest, lowest, pieces, hasOptionalBytes }] of states) {
       const parts: Position[] = [];
       for (const part of this.#cut(pieces)) {
         yield* this.#add(appends, [part], [], parts);
         if (timeSlice.isOver()) yield* timeSlice.next();
       }
+      // End the batch, so that damage to the optional bytes cannot affect the next state or the record.
+      if (hasOptionalBytes) yield* untilDurableOrRejected(this.#client, this.#client.tail());
       const lowestField = lowest < Number.POSITIVE_INFINITY && { lowest };
       sections.push({ object, bytes, digest, ...lowestField, parts });
     }

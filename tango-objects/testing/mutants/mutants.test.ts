@@ -8,6 +8,7 @@ import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 import { REBASE_MUTANTS } from './rebase-mutants.ts';
 import { ROUND_MUTANTS } from './round-mutants.ts';
+import { STORED_INDEX_MUTANTS } from './stored-index-mutants.ts';
 import { TRIM_MUTANTS } from './trim-mutants.ts';
 import { UPGRADE_MUTANTS } from './upgrade-mutants.ts';
 import { VERSION_MUTANTS } from './version-mutants.ts';
@@ -20,6 +21,7 @@ testMutants(mutants, [
   ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,
   ...REBASE_MUTANTS,
+  ...STORED_INDEX_MUTANTS,
   ...VERSION_MUTANTS,
   ...MONITORING_MUTANTS,
   ...TRIM_MUTANTS,

@@ -1,0 +1,43 @@
+/** Mutants of the rules for stored indexes, each with the test that must catch it. */
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
+
+const STORED = 'tango-objects/map/stored-indexes';
+
+export const STORED_INDEX_MUTANTS: readonly Mutant[] = [
+  {
+    what: 'a stored index of another version is used',
+    file: 'tango-objects/map/key-indexes',
+    edits: [[' && one.version === version', '']],
+    seenBy: [STORED, 'another version'],
+  },
+  {
+    what: 'a stored index is used although its sample differs',
+    file: 'tango-objects/map/index-sample',
+    edits: [['storedRows(rows, entry)) !== 0', 'expected) !== 0']],
+    seenBy: [STORED, 'without its version'],
+  },
+  {
+    what: 'a changed map retains its stored index',
+    file: 'tango-objects/tables/table-hooks',
+    edits: [[' && this.replacedShare() === 0', '']],
+    seenBy: [STORED, 'only if the map is unchanged'],
+  },
+  {
+    what: 'a stored index that does not fit causes a checkpoint',
+    file: 'runtime/objects/checkpoints/large-views',
+    edits: [['bytes < allowanceOf(client).bytes', 'true']],
+    seenBy: [STORED, 'does not fit'],
+  },
+  {
+    what: 'a stored index counts against a data limit that is near',
+    file: 'runtime/objects/checkpoints/checkpointer',
+    edits: [['total > allowanceOf(this.#context.client).bytes', 'false']],
+    seenBy: [STORED, 'the space for other objects'],
+  },
+  {
+    what: 'a checkpoint includes a stored index although the other objects have grown',
+    file: 'runtime/objects/checkpoints/checkpoint-run',
+    edits: [['yield* this.#doOptionalBytesFit(collected)', 'true']],
+    seenBy: [STORED, 'other objects have grown'],
+  },
+];
