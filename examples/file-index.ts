@@ -28,8 +28,8 @@ const FILES_PER_PROGRESS_LINE = 1000;
 
 /** The task of the pool. Updates the records of some files, and returns how many files it had to hash. */
 export async function indexFiles(tango: Tango, { root, paths }: { root: string; paths: string[] }) {
-  // Indexes are local to a thread, and this thread needs none.
-  const files = await tango.sortedMap<string, FileRecord>('files');
+  // This thread makes no query, but its checkpoints store the index only if it declares the index.
+  const files = await openFiles(tango);
   const changed: [path: string, record: FileRecord | undefined][] = [];
   for (const path of paths) {
     const known = files.get(path);
@@ -100,7 +100,9 @@ async function scan(tango: Tango, root: string): Promise<void> {
   console.log(`${files.size} files in the index, ${hashed} hashed, ${gone.length} removed`);
 }
 
-const indexes = { hash: (file: FileRecord) => (file.size > 0 ? file.hash : undefined) };
+const hashOf = (file: FileRecord) => (file.size > 0 ? file.hash : undefined);
+/** The index is stored, so that each run need not build it. Change the version whenever hashOf() changes. */
+const indexes = { hash: { by: hashOf, version: 1, stored: true } };
 
 /** Opens the map with an index of the hashes. The index leaves out empty files. */
 function openFiles(tango: Tango) {

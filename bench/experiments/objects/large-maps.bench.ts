@@ -27,7 +27,10 @@ const parameters = {
 } as const;
 
 type Sizes = Record<keyof typeof parameters, number>;
-type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted'>;
+type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted' | 'isStored'>;
+
+/** The results that are also reported for stored indexes: what the option gains, and what it costs. */
+const WITH_STORED_INDEXES = ['first query, restart', 'load', 'file'];
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'large-maps',
@@ -79,7 +82,13 @@ async function measure(contender: Contender, sizes: Sizes): Promise<Results> {
   const results = await loadAndStart(contender, sizes, 'use');
   if (contender.isSorted) return results;
   Object.assign(results, await measureImport(contender, sizes));
-  if (contender.build !== TANGOLOG.build) return results;
+  // A peer always stores its indexes, and an earlier build may lack the option.
+  const isThisBuild = contender.build === TANGOLOG.build;
+  const stored = isThisBuild
+    ? await loadAndStart({ ...contender, isStored: true }, sizes)
+    : results;
+  for (const name of WITH_STORED_INDEXES) results[`${name}, stored indexes`] = stored[name];
+  if (!isThisBuild) return results;
   const larger = await loadAndStart(contender, { ...sizes, records: sizes.largerRecords });
   for (const [name, result] of Object.entries(larger)) results[`${name}, larger map`] = result;
   return results;

@@ -13,6 +13,8 @@ export interface PackageOptions {
   readonly peer?: string | undefined;
   readonly directory: string;
   readonly isSorted?: boolean;
+  /** Whether the indexes have `stored: true`. A peer always stores its indexes. */
+  readonly isStored?: boolean;
   readonly historyBytes?: number | undefined;
   /** The log to attach to, in a worker thread. */
   readonly handle?: TangoHandle | undefined;
@@ -51,15 +53,16 @@ export function packageOf(n: number, mtime = 1.7e12 + n) {
 }
 
 export async function openPackages(options: PackageOptions): Promise<PackageStore> {
-  const { build, peer, isSorted, handle, ...openOptions } = options;
+  const { build, peer, isSorted, isStored, handle, ...openOptions } = options;
   if (build === undefined) return (peer === 'lmdb' ? openLmdb : openSqlite)(options.directory);
   const { attach, open } = (await import(build)) as typeof import('../../../index.ts');
   const tango = await (handle ? attach(handle) : open(openOptions));
   const [by, each] = [({ section }: Package) => section, ({ files }: Package) => files];
+  const shared = { version: 1, ...(isStored && { stored: true }) };
   // Earlier builds have no index versions.
   const indexes =
     'vacuum' in (tango as object)
-      ? { section: { by, version: 1 }, file: { each, version: 1 } }
+      ? { section: { by, ...shared }, file: { each, ...shared } }
       : { section: by, file: { each } };
   const map = await (isSorted
     ? tango.sortedMap<string, Package>('packages', { indexes })
