@@ -239,7 +239,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a checkpoint is written although some object states are missing',
     file: RUN,
-    edits: [['if (this.#isComplete(collected))', 'if (true)']],
+    edits: [['if (!this.#isComplete(collected))', 'if (false)']],
     seenBy: [CHECKPOINTS, 'before its mark is played'],
   },
   {
