@@ -82,6 +82,7 @@ function copyBatches(cursor: BatchCursor, { end }: StoreContents, rewriter: Stor
   const visitor: BatchVisitor = {
     tail: () => copied.first + copied.positions,
     visit: (batch, reader, at) => {
+      rewriter.beginSourceBatch();
       if (copied.number === end.number) return false;
       // After a segment has moved, the cursor reads it again from its start.
       if (batch.number <= copied.number) return true;

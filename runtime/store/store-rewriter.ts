@@ -15,6 +15,7 @@ export class StoreRewriter implements StoreVisitor {
   #hasNoTrims = true;
   /** Whether the current batch is the first of its segment. */
   #isFirstBatch = false;
+  #isAtSourceBatch = false;
 
   constructor(to: StoreFile) {
     this.#to = to;
@@ -23,6 +24,14 @@ export class StoreRewriter implements StoreVisitor {
 
   begin(trimMark: number): void {
     this.#trimMark = trimMark;
+  }
+
+  /**
+   * Call it BEFORE the records of each source batch. The copy then merges only small batches, so that damage
+   * costs little more than in the source.
+   */
+  beginSourceBatch(): void {
+    this.#isAtSourceBatch = true;
   }
 
   entry(position: number, from: Uint8Array, offset: number, bytes: number): void {
@@ -54,7 +63,9 @@ export class StoreRewriter implements StoreVisitor {
 
   #add(position: number, add: () => boolean): void {
     const writer = this.#writerAt(position);
-    if (this.#isFirstBatch && this.#batch.bytes >= FIRST_BATCH_BYTES) this.#write(writer);
+    const mayEnd = this.#isFirstBatch || this.#isAtSourceBatch;
+    this.#isAtSourceBatch = false;
+    if (mayEnd && this.#batch.bytes >= FIRST_BATCH_BYTES) this.#write(writer);
     if (add()) return;
     this.#write(writer);
     this.#beginBatch(writer.capacityFor(Number.POSITIVE_INFINITY));

@@ -99,7 +99,9 @@ for (const processes of [false, true]) {
 
 test('rescues every entry of a subclass, and of a backup', async () => {
   const backup = join(temporaryDirectory(), 'backup');
-  await backUpStore(await createStore(Custom, []), backup);
+  const directory = await createStore(Custom, ['next']);
+  await withStore(directory, async (tango) => (await tango.map('next')).set(0, 'a later change'));
+  await backUpStore(directory, backup);
   const file = fileOf(backup);
   await checkComplete(garbled(file, file.indexOf('<index 599>')), 'the last value', Custom);
 });
