@@ -24,19 +24,13 @@ import { dataBytesOf } from '../base/state-growth.ts';
 import { lowestReferenceIn } from '../playback/checkpoints-in-log.ts';
 import type { Playback } from '../playback/playback.ts';
 import { lowestOf } from '../records/large-record.ts';
-import {
-  allocateOnDisk,
-  type LogClient,
-  type Position,
-  type Procedure,
-  TimeSlice,
-} from '../records/log.ts';
+import { type LogClient, type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { type BatchRecord, type Mark, type ObjectId, RecordKind } from '../records/record.ts';
 import { type CheckpointElection, overtakenError } from './checkpoint-election.ts';
 import type { Companions } from './companions.ts';
 import { RecordAppender } from './record-appender.ts';
 import { Relocation } from './relocation.ts';
-import { allowanceOf, type CheckpointContext, type StateEncoder } from './state-encoder.ts';
+import type { CheckpointContext, StateEncoder } from './state-encoder.ts';
 import type { StateOffers } from './state-offers.ts';
 
 /**
@@ -138,7 +132,9 @@ export class CheckpointRun {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const collected = yield* this.#tryCollect(attempt === 0);
       if (!this.#isComplete(collected)) continue;
-      if (yield* this.#doOptionalBytesFit(collected)) return collected;
+      const offeredSizes = Array.from(collected.offered.values(), ({ bytes }) => bytes);
+      const otherBytes = dataBytesOf(offeredSizes, this.#relocated);
+      if (yield* this.#tools.encoder.doOptionalBytesFit(otherBytes)) return collected;
       this.#omitsOptionalBytes = true;
     }
     const text =
@@ -191,17 +187,6 @@ export class CheckpointRun {
     return mark.objects?.every((object) => states.has(object) || offered.has(object)) ?? false;
   }
 
-  /** Optional bytes count as data, so all states together must be within the allowance. */
-  *#doOptionalBytesFit({ offered }: Collected): Procedure<boolean> {
-    const { appender, encoder } = this.#tools;
-    if (![...encoder.states.values()].some((state) => state.hasOptionalBytes)) return true;
-    const sizes = [...encoder.sizes, ...Array.from(offered.values(), ({ bytes }) => bytes)];
-    if (dataBytesOf(sizes, this.#relocated) > allowanceOf(this.#context.client).bytes) return false;
-    // Only growing the file reveals a disk quota.
-    const needed = appender.footprintOf(encoder.sizes);
-    return needed <= (yield* this.#allocate(needed));
-  }
-
   /** Relocates the values that views refer to, so that their old locations can be trimmed. */
   *#relocate(companion: Playback): Procedure<void> {
     const { client, playback } = this.#context;
@@ -228,20 +213,10 @@ export class CheckpointRun {
     this.#context.client.memory.usage.setMeasured(dataBytes, usageSnapshot);
   }
 
-  /** Tries to allocate `needed` bytes in the store's file, and returns the free bytes. */
-  *#allocate(needed: number): Procedure<number> {
-    const { client } = this.#context;
-    const { space } = client;
-    // The file always has the reserve allocated.
-    if (needed > space.reserveBytes / 2 && needed <= space.free())
-      yield* allocateOnDisk(client, needed);
-    return Math.floor(space.free());
-  }
-
   /** Throws if the states do not fit. Appending some of them would use space that the next attempt needs. */
   *#checkSpace(needed: number): Procedure<void> {
     const { memory } = this.#context.client;
-    const free = yield* this.#allocate(needed);
+    const free = yield* this.#tools.appender.allocate(needed);
     if (needed <= free) return;
     const [code, place] = memory.sizes.hasWindow
       ? (['ERR_DISK_FULL', 'disk'] as const)

@@ -9,6 +9,7 @@ import type { Section } from '../base/checkpoint-index.ts';
 import type { EncodedState } from '../base/object-state.ts';
 import { lowestRequiredPosition, rechunk } from '../records/large-record.ts';
 import {
+  allocateOnDisk,
   EntryAppends,
   type LogClient,
   type Position,
@@ -83,6 +84,15 @@ export class RecordAppender {
 
   get #partBytes(): number {
     return Math.max(0, this.bytesMax - PART_OVERHEAD_BYTES);
+  }
+
+  /** Tries to allocate `needed` bytes in the store's file, and returns the free bytes. */
+  *allocate(needed: number): Procedure<number> {
+    const { space } = this.#client;
+    // The file always has the reserve allocated.
+    if (needed > space.reserveBytes / 2 && needed <= space.free())
+      yield* allocateOnDisk(this.#client, needed);
+    return Math.floor(space.free());
   }
 
   /** Appends one entry. Throws ERR_ENTRY_TOO_LARGE. */

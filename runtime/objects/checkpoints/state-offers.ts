@@ -122,6 +122,7 @@ export class StateOffers {
     // Yield first, so that the work does not run inside the playback pass that reached the mark.
     yield* pause(0);
     yield* this.#encoder.encode();
+    if (!(yield* this.#encoder.doOptionalBytesFit())) return;
     const appender = new RecordAppender(this.#context.client, mark + 1);
     const sections = yield* appender.states(this.#encoder.states);
     const list = yield* this.#appender.parts([encodeValue(sections, LIST_DESCRIPTION)]);

@@ -37,7 +37,13 @@ export const STORED_INDEX_MUTANTS: readonly Mutant[] = [
   {
     what: 'a checkpoint includes a stored index although the other objects have grown',
     file: 'runtime/objects/checkpoints/checkpoint-run',
-    edits: [['yield* this.#doOptionalBytesFit(collected)', 'true']],
+    edits: [['yield* this.#tools.encoder.doOptionalBytesFit(otherBytes)', 'true']],
     seenBy: [STORED, 'other objects have grown'],
+  },
+  {
+    what: 'a stale stored index is rebuilt from its own rows',
+    file: 'tango-objects/map/key-indexes',
+    edits: [['this.#staleCount <', 'Infinity <']],
+    seenBy: [STORED, 'only a later sample'],
   },
 ];
