@@ -55,7 +55,8 @@ async function createStore(
       await Promise.all(maps.flatMap((map) => ENTRIES.map(([key, value]) => map.set(key, value))));
       await tango.vacuum();
     },
-    { processes },
+    // An automatic checkpoint would leave a second copy of the index, which the tests could mistake for it.
+    { processes, compaction: false },
   );
   return directory;
 }
