@@ -189,8 +189,12 @@ test('transactions without changes append at most 128 bytes for each one with ch
     const from = await tango.sync();
     await inFlight(tango, bodies);
     let bytes = 0;
-    for (let at = from, to = await tango.sync(); at < to; at++)
-      bytes += Reflect.get(await tango.log.read(at), 'payload').length;
+    for (let at = from, to = await tango.sync(); at < to; at++) {
+      // The log's own entries and filled holes can appear at any time, and read as junk.
+      const entry = await tango.log.read(at);
+      assert.is.not(entry.kind, 'trimmed');
+      if (entry.kind === 'data') bytes += entry.payload.length;
+    }
     return bytes;
   };
   await bytesOf([write]);
