@@ -1,11 +1,17 @@
-import { availableParallelism } from 'node:os';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { findProblems, type LitmusTally, runLitmus, showTally } from './testing/litmus/litmus.ts';
+import { onlyIf } from './testing/amounts.ts';
+import {
+  CAN_RACE,
+  findProblems,
+  type LitmusTally,
+  runLitmus,
+  showTally,
+} from './testing/litmus/litmus.ts';
 
 const ROUNDS = 200_000;
 
-const mailboxLitmus = suite('mailbox, on two threads');
+const mailboxLitmus = onlyIf(CAN_RACE, suite('mailbox, on two threads'));
 
 mailboxLitmus('never lets a receiver sleep through a published record', async () => {
   const tally = await runLitmus('doorbell: publish or sleep', ROUNDS);
@@ -29,7 +35,7 @@ mailboxLitmus('would find the lost wake-up if there were one', async () => {
     '1 1': 'acceptable: both loads late',
     '0 0': 'FORBIDDEN: both loads overtook the stores',
   });
-  if (availableParallelism() > 1) assert.match(problems.join(), /'0 0': FORBIDDEN/);
+  assert.match(problems.join(), /'0 0': FORBIDDEN/);
 });
 
 mailboxLitmus.run();

@@ -1,11 +1,11 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { IS_LONG } from './testing/amounts.ts';
-import { findProblems, runLitmus, showTally } from './testing/litmus/litmus.ts';
+import { IS_LONG, onlyIf } from './testing/amounts.ts';
+import { CAN_RACE, findProblems, runLitmus, showTally } from './testing/litmus/litmus.ts';
 
 const ROUNDS = IS_LONG ? 200_000 : 60_000;
 
-const slotsLitmus = suite('slots, on two threads');
+const slotsLitmus = onlyIf(CAN_RACE, suite('slots, on two threads'));
 
 slotsLitmus('lets exactly one of two writers win a slot', async () => {
   const tally = await runLitmus('two writers, one slot', ROUNDS);

@@ -19,6 +19,8 @@ const TIMEOUT_MS = 10_000;
 
 /** One side of the gate; `side` is 0 or 1. */
 export class Gate {
+  /** How many meetings this side has slept at. If the sides share a core, that is every second meeting. */
+  sleeps = 0;
   readonly #words: Int32Array;
   readonly #mine: number;
   readonly #theirs: number;
@@ -56,8 +58,9 @@ export class Gate {
   }
 
   #meetAsleep(meeting: number): void {
-    // Count sleeps instead of measuring time. Each lasts at least SLEEP_MS, so the timeout is never early.
-    for (let sleeps = 0; sleeps < TIMEOUT_MS / SLEEP_MS; sleeps++) {
+    this.sleeps++;
+    // Count waits instead of measuring time. Each lasts at least SLEEP_MS, so the timeout is never early.
+    for (let waits = 0; waits < TIMEOUT_MS / SLEEP_MS; waits++) {
       const theirs = Atomics.load(this.#words, this.#theirs);
       if (theirs >= meeting) return;
       // The wait ends by timeout only. Notifying would slow down every meeting to speed up a rare case.

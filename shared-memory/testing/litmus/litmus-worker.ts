@@ -3,19 +3,22 @@ import { workerData } from 'node:worker_threads';
 import { Gate } from './gate.ts';
 import type { LitmusTask } from './litmus.ts';
 import { litmusPrograms } from './litmus-programs.ts';
+import { pinThread } from './pin-thread.ts';
 
 const task = workerData as LitmusTask;
+pinThread(task.side);
 const gate = new Gate(task.gate, task.side);
 const side = litmusPrograms[task.program].sides[task.side](task.memory);
 const seen = new Int32Array(task.seen);
-const ROUNDS_PER_CLOCK_READ = 64;
+const races = new Int32Array(task.races);
+const ROUNDS_PER_BLOCK = 64;
 const deadline = performance.now() + task.budgetMs;
 let idled = 0;
+let sleepsBeforeBlock = 0;
 
 for (let round = 0; round < task.rounds; round++) {
   side.prepare?.(round);
-  const mayClose = task.side === 0 && round % ROUNDS_PER_CLOCK_READ === 0;
-  if (mayClose && performance.now() > deadline) gate.close(round + 1);
+  if (task.side === 0 && round > 0 && round % ROUNDS_PER_BLOCK === 0) endBlock(round);
   gate.meet(round + 1);
   if (gate.isLast(round + 1)) break;
   idled += idle(round);
@@ -24,6 +27,13 @@ for (let round = 0; round < task.rounds; round++) {
 }
 // Use the sum, so that the compiler cannot remove the delay loop.
 if (idled < 0) throw new RangeError('idling does not run backwards');
+
+/** Counts a block's rounds as races if this side never slept in it, and decides whether the run is over. */
+function endBlock(nextRound: number): void {
+  if (gate.sleeps === sleepsBeforeBlock) races[0] += ROUNDS_PER_BLOCK;
+  sleepsBeforeBlock = gate.sleeps;
+  if (races[0] >= task.racesMin && performance.now() > deadline) gate.close(nextRound + 1);
+}
 
 /**
  * Delays for up to about 40 ns, depending on side and round. Without it, the sides would leave the gate in

@@ -9,9 +9,12 @@
  *       'OK OK': 'FORBIDDEN: two winners',
  *     }), []);
  *
- * A run with only one outcome is also reported as a problem, because the two sides did not actually race.
+ * A round is a race only if both sides are running at that moment. Sides that take turns also produce several
+ * outcomes, but cannot show a reordering. So each side gets its own cores, and a test continues until it has
+ * counted enough races.
  */
 import { once } from 'node:events';
+import { availableParallelism } from 'node:os';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
@@ -25,9 +28,13 @@ const WORKER = new URL(
   import.meta.url,
 );
 const BUDGET_MS = IS_LONG ? 1000 : 100;
+const RACES_MIN = 10_000;
 const RUNS_MAX = 40;
-const TIMEOUT_MS = 20_000;
+const TIMEOUT_MS = 100_000;
 const PAGE_WORDS = 1024;
+
+/** Two threads cannot race on one core, so the tests are skipped there. */
+export const CAN_RACE = availableParallelism() > 1;
 
 /** The `workerData` for one side of a litmus program. */
 export interface LitmusTask {
@@ -36,8 +43,11 @@ export interface LitmusTask {
   readonly rounds: number;
   readonly gate: SharedArrayBuffer;
   readonly memory: SharedArrayBuffer;
-  /** No further round begins after this many milliseconds, since other processes may want the cores. */
+  /** The run ends before its last round once it has lasted `budgetMs` and has had `racesMin` races. */
   readonly budgetMs: number;
+  readonly racesMin: number;
+  /** One word, in which side 0 counts the races. Read after it has exited. */
+  readonly races: SharedArrayBuffer;
   /** This side's observation for each round, followed by the number of rounds. Read after it has exited. */
   readonly seen: SharedArrayBuffer;
 }
@@ -51,9 +61,8 @@ export type LitmusTable = Readonly<
 >;
 
 /**
- * Runs a program from litmus-programs.ts in two workers, for up to `rounds` rounds or a time budget. It
- * repeats the run until `enough` accepts the outcomes, at most RUNS_MAX times, because on a busy machine
- * the two sides may not run simultaneously for a while.
+ * Runs a program from litmus-programs.ts in two workers, for up to `rounds` rounds. It repeats the run until
+ * there have been RACES_MIN races and `enough` accepts the outcomes, and rejects after RUNS_MAX runs.
  */
 export async function runLitmus(
   program: LitmusProgramName,
@@ -61,20 +70,28 @@ export async function runLitmus(
   enough: (tally: LitmusTally) => boolean = (tally) => tally.size > 1,
 ): Promise<LitmusTally> {
   const sum = new Map<string, number>();
-  for (let run = 0; run < RUNS_MAX; run++) {
-    for (const [outcome, count] of await runOnce(program, rounds)) {
-      sum.set(outcome, (sum.get(outcome) ?? 0) + count);
-    }
-    if (enough(sum)) break;
+  let races = 0;
+  for (let runs = 0; runs < RUNS_MAX; runs++) {
+    const run = await runOnce(program, rounds);
+    for (const [outcome, count] of run.tally) sum.set(outcome, (sum.get(outcome) ?? 0) + count);
+    races += run.races;
+    if (races >= RACES_MIN && enough(sum)) return sum;
   }
-  return sum;
+  throw new Error(
+    `the program had too few races or outcomes: races=${races} outcomes=${showTally(sum)}`,
+  );
 }
 
-async function runOnce(program: LitmusProgramName, rounds: number): Promise<LitmusTally> {
+async function runOnce(
+  program: LitmusProgramName,
+  rounds: number,
+): Promise<{ tally: LitmusTally; races: number }> {
   const shared = {
     program,
     rounds,
     budgetMs: BUDGET_MS,
+    racesMin: RACES_MIN,
+    races: new SharedArrayBuffer(4),
     gate: new SharedArrayBuffer(GATE_BYTES),
     memory: litmusPrograms[program].allocate(rounds),
   };
@@ -91,7 +108,7 @@ async function runOnce(program: LitmusProgramName, rounds: number): Promise<Litm
     const outcome = litmusPrograms[program].describe(seenBySide[0][round], seenBySide[1][round]);
     tally.set(outcome, (tally.get(outcome) ?? 0) + 1);
   }
-  return tally;
+  return { tally, races: new Int32Array(shared.races)[0] };
 }
 
 async function runSide(task: LitmusTask): Promise<Int32Array> {
