@@ -164,8 +164,6 @@ const { parentPort, workerData } = require('node:worker_threads');
 import(workerData.module).then(({ WriteOnceRegisters }) => {
   const store = new WriteOnceRegisters(workerData.buffer);
   const gate = new Int32Array(workerData.gate);
-  Atomics.add(gate, 0, 1);
-  while (Atomics.load(gate, 0) < 2) Atomics.wait(gate, 1, 0, 1);
   const won = [];
   for (let i = 0; i < store.count; i++) {
     // From both ends, so that they meet.
@@ -173,6 +171,10 @@ import(workerData.module).then(({ WriteOnceRegisters }) => {
     const outcome = store.write(index, workerData.proposer + ' ' + index);
     if (outcome === 'written') won.push(index);
     else if (outcome !== 'present') throw new Error(outcome);
+    if (i > 0) continue;
+    // Wait for the other thread after the first write, so that each wins once however they are scheduled.
+    Atomics.add(gate, 0, 1);
+    while (Atomics.load(gate, 0) < 2) Atomics.wait(gate, 1, 0, 1);
   }
   parentPort.postMessage(won);
 });
