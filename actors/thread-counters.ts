@@ -26,6 +26,8 @@ export const THREAD_COUNTERS = [
   'checkpoints',
   'reconfigurations',
   'conflicts',
+  'cacheHits',
+  'cacheMisses',
 ] as const;
 
 /** The index of each counter in THREAD_COUNTERS, and in a thread's record. */
@@ -46,6 +48,8 @@ export const Counter = {
   CHECKPOINTS: 13,
   RECONFIGURATIONS: 14,
   CONFLICTS: 15,
+  CACHE_HITS: 16,
+  CACHE_MISSES: 17,
 } as const;
 export type Counter = (typeof Counter)[keyof typeof Counter];
 
@@ -74,6 +78,8 @@ export const { APPENDS, APPENDED_BYTES } = Counter;
  * - `checkpoints`: Checkpoints that the thread has written, excluding stream state checkpoints.
  * - `reconfigurations`: Changes of the projection, not counting a rebuilt unit joining its chain.
  * - `conflicts`: Transaction attempts that failed because of a conflict.
+ * - `cacheHits`: With the option `cacheBytes`, reads of a 4 KiB block that was in the thread's cache.
+ * - `cacheMisses`: With the option `cacheBytes`, blocks that had to be read into that cache.
  */
 export type ThreadCounter = (typeof THREAD_COUNTERS)[number];
 

@@ -55,6 +55,12 @@ export function metricsText(
       'Transaction attempts that failed because of a conflict.',
       all.conflicts,
     ),
+    family('cache_hits_total', 'Blocks of large maps that were found in a cache.', all.cacheHits),
+    family(
+      'cache_misses_total',
+      'Blocks of large maps that were read into a cache.',
+      all.cacheMisses,
+    ),
     family('threads', 'Threads that are attached.', attached),
     family(
       'processes',

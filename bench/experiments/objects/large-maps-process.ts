@@ -187,7 +187,15 @@ function read(store: PackageStore): Results {
   for (const { size } of store.values()) sum += size + 1;
   const iteration = result((1e9 * records) / nsSince(startMs), 'records/s', records);
   equal(sum, (records * (records + 1)) / 2, 'the iteration visits every record once');
-  return { ...gets, iteration };
+  queryRate(store);
+  return { ...gets, iteration, query: queryRate(store) };
+}
+
+function queryRate(store: PackageStore): Results[string] {
+  let [queries, startMs] = [0, performance.now()];
+  for (; queries % 100 !== 0 || nsSince(startMs) < 1e6 * task.loopMs || queries === 0; queries++)
+    checkOwner(store, randomRecord());
+  return result((1e9 * queries) / nsSince(startMs), 'queries/s', queries);
 }
 
 async function overwrite(store: PackageStore): Promise<Results> {

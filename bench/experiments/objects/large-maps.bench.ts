@@ -27,10 +27,21 @@ const parameters = {
 } as const;
 
 type Sizes = Record<keyof typeof parameters, number>;
-type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted' | 'isStored'>;
+type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted' | 'isStored' | 'cacheBytes'>;
 
 /** The results that are also reported for stored indexes: what the option gains, and what it costs. */
 const WITH_STORED_INDEXES = ['first query, restart', 'load', 'file'];
+/** The same for the option `cacheBytes`, together with stored indexes. */
+const WITH_CACHE = [
+  'first query, restart',
+  'RSS',
+  'get, hot keys',
+  'get, random keys',
+  'query',
+  'iteration',
+  'overwrites',
+];
+const CACHE_BYTES = 8 * 2 ** 20;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'large-maps',
@@ -88,6 +99,10 @@ async function measure(contender: Contender, sizes: Sizes): Promise<Results> {
     ? await loadAndStart({ ...contender, isStored: true }, sizes)
     : results;
   for (const name of WITH_STORED_INDEXES) results[`${name}, stored indexes`] = stored[name];
+  const cached = isThisBuild
+    ? await loadAndStart({ ...contender, isStored: true, cacheBytes: CACHE_BYTES }, sizes, 'use')
+    : results;
+  for (const name of WITH_CACHE) results[`${name}, cache`] = cached[name];
   if (!isThisBuild) return results;
   const larger = await loadAndStart(contender, { ...sizes, records: sizes.largerRecords });
   for (const [name, result] of Object.entries(larger)) results[`${name}, larger map`] = result;

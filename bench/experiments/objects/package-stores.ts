@@ -15,6 +15,7 @@ export interface PackageOptions {
   readonly isSorted?: boolean;
   /** Whether the indexes have `stored: true`. A peer always stores its indexes. */
   readonly isStored?: boolean;
+  readonly cacheBytes?: number;
   readonly historyBytes?: number | undefined;
   /** The log to attach to, in a worker thread. */
   readonly handle?: TangoHandle | undefined;

@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert';
 import { SEED, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { TangoMap } from '../../../tango-objects/map/tango-map.ts';
+import type { Tango } from '../../../tango-objects/tango.ts';
 import { withStore } from '../../../tango-objects/testing/support/stored-index.ts';
 import { backUpStore } from '../backup-store.ts';
 import { exportStore } from '../export-store.ts';
@@ -132,6 +133,24 @@ test('both reports say that only the index is lost, and an export is complete', 
   let text = '';
   const { damage } = await exportStore(directory, async (more) => void (text += more));
   assert.equal([damage?.doubts, text.split('<value').length - 1], [[], ENTRIES.length]);
+});
+
+test('damage in the checksums of a table without indexes loses nothing', async () => {
+  const directory = temporaryDirectory();
+  const fill = async (tango: Tango): Promise<void> => {
+    const map = await tango.map('items');
+    await Promise.all(ENTRIES.map(([key, value]) => map.set(key, value)));
+    await tango.vacuum();
+  };
+  await withStore(directory, fill, { cacheBytes: 2 ** 20, compaction: false });
+  const file = fileOf(directory);
+  file[file.indexOf('crc32 4096') - 40] ^= 1;
+  writeFileSync(join(directory, 'log'), file);
+  const { complete, objects } = await recoverStore(
+    directory,
+    join(temporaryDirectory(), 'rescued'),
+  );
+  assert.equal([complete, objects[0].storedIndexesLost], [true, undefined]);
 });
 
 test.run();

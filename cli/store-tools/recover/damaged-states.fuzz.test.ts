@@ -29,7 +29,7 @@ import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { TangoList } from '../../../tango-objects/list/tango-list.ts';
 import { EntryTable } from '../../../tango-objects/tables/entry-table.ts';
 import { attachmentsOf } from '../../../tango-objects/tables/table-attachments.ts';
-import { FOOTER_BYTES, slotCount } from '../../../tango-objects/tables/table-layout.ts';
+import { blockCount, FOOTER_BYTES, slotCount } from '../../../tango-objects/tables/table-layout.ts';
 import { attach, open, type Tango } from '../../../tango-objects/tango.ts';
 import { exportStore } from '../export-store.ts';
 import { findCheckpoints, readState } from './found-checkpoints.ts';
@@ -194,15 +194,15 @@ function remainsOfDamaged(state: Uint8Array, damaged: Uint8Array, digest: number
 
 function regionsOf(state: Uint8Array): Record<string, Range> {
   const table = new EntryTable(tableIn(state));
-  const { bytes, starts, size, boundsAt } = table;
+  const { size, boundsAt } = table;
   const hasAttachments = attachmentsOf(table).length > 0;
-  const startsAt = ENTRIES_AT + starts.byteOffset - bytes.byteOffset;
-  const slotsAt = startsAt + starts.byteLength;
+  const startsAt = ENTRIES_AT + boundsAt + 16 * blockCount(size);
+  const slotsAt = startsAt + 4 * (size + 1);
   const [shapesAt, footerAt] = [slotsAt + 4 * slotCount(size), state.length - FOOTER_BYTES];
   const offsets = [
     0,
     ENTRIES_AT,
-    ENTRIES_AT + starts[size],
+    ENTRIES_AT + table.start(size),
     ...(hasAttachments ? [ENTRIES_AT + boundsAt] : []),
     startsAt,
     slotsAt,
@@ -242,7 +242,7 @@ function checkTable(
       deepStrictEqual(value, table.shapes.length > 0 ? valueAt(entry) : undefined, what);
   }
   const isIntact = (entry: number): boolean => {
-    const [start, end] = [entry, entry + 1].map((i) => ENTRIES_AT + table.starts[i]);
+    const [start, end] = [entry, entry + 1].map((i) => ENTRIES_AT + table.start(i));
     const [inside] = clipped(remains.verified, start, end);
     return inside?.start === start && inside.end === end;
   };
@@ -250,7 +250,7 @@ function checkTable(
   const missing = [...Array(table.size).keys()].filter(isIntact).length - elements.length;
   // A search discards two rows, and only a gap makes a search necessary.
   const hasGap =
-    remains.verified[0].start > 0 || remains.verified[1]?.start < table.starts[table.size];
+    remains.verified[0].start > 0 || remains.verified[1]?.start < table.start(table.size);
   assert.ok(missing <= (hasGap ? 2 * remains.verified.length : 0), `missing=${missing}: ${what}`);
   assert.ok(hasGap || !elementsInferred, what);
 }

@@ -9,8 +9,10 @@ import {
   encodeTable,
   TABLE_DIGEST,
 } from '../../../runtime/objects/base/object-state.ts';
+import { EntryTable } from '../../../tango-objects/tables/entry-table.ts';
 import {
   ATTACHMENTS_MARKER,
+  checksumBytesOf,
   PLAIN_CHECKSUM_AT,
 } from '../../../tango-objects/tables/table-attachments.ts';
 import { BOUNDS_AT, FOOTER_BYTES } from '../../../tango-objects/tables/table-layout.ts';
@@ -43,6 +45,11 @@ export function plainTable(log: Parts, section: Section): Uint8Array | undefined
     if (plain !== undefined) return plain;
   }
   return undefined;
+}
+
+/** Whether the state in `section` had more than checksums, in addition to the result of plainTable(). */
+export function hadStoredIndexes(section: Section, plain: Uint8Array): boolean {
+  return section.bytes - plain.length > checksumBytesOf(new EntryTable(plain.subarray(ENTRIES_AT)));
 }
 
 function withoutAttachments(

@@ -6,7 +6,7 @@ import { streamOf } from '../../../runtime/objects/records/record.ts';
 import { isKnownClass } from '../../../tango-objects/export/classes.ts';
 import { type FoundCheckpoint, readState } from './found-checkpoints.ts';
 import { partialState } from './partial-state.ts';
-import { plainTable } from './plain-table.ts';
+import { hadStoredIndexes, plainTable } from './plain-table.ts';
 import { clipped, merged } from './ranges.ts';
 import { type Doubts, remainsOf } from './state-remains.ts';
 import type { Loss, StreamLosses } from './stream-losses.ts';
@@ -47,7 +47,12 @@ export function intactState(
     const state = isConfirmed ? readState(log, section) : undefined;
     if (state !== undefined || (section === undefined && isVerified)) return { covered, state };
     const plain = section && plainTable(log, section);
-    if (plain !== undefined) return { covered, state: plain, storedIndexesLost: true };
+    if (section === undefined || plain === undefined) continue;
+    return {
+      covered,
+      state: plain,
+      ...(hadStoredIndexes(section, plain) && { storedIndexesLost: true }),
+    };
   }
   return { covered: since, state: undefined };
 }

@@ -154,6 +154,7 @@ export class Checkpointer {
    * Measures the current states without writing a checkpoint. Returns undefined if `isCancelled()` or a
    * checkpoint cancels the measurement.
    * @param now If given, entries that are due at this time are first expired in the maps that are not open.
+   *   Otherwise the result is only for statistics, and has estimates for the tables in the file.
    */
   *measure(isCancelled: () => boolean, now?: number): Procedure<Measurement | undefined> {
     while (this.#isEncoding) {
@@ -193,7 +194,8 @@ export class Checkpointer {
     yield* companions.catchUp(companion);
     encoder.clear();
     encoder.omitOptionalBytes();
-    encoder.captureHosted();
+    const estimated = new Map(now === undefined ? this.#estimateTablesInFile() : []);
+    encoder.captureHosted(estimated.keys());
     encoder.capture(companion.players);
     yield* encoder.encode();
     const states = new Map(
@@ -202,6 +204,7 @@ export class Checkpointer {
         return [object, digest === NO_DIGEST ? (this.#lastSizes.get(object) ?? length) : length];
       }),
     );
+    for (const [object, bytes] of estimated) states.set(object, bytes);
     const relocation = new Relocation(client, playback.loader, appender);
     const referencedBytes = yield* relocation.bytesOf(companions.views(companion));
     this.#addOptionalBytes(states, companions.views(companion), referencedBytes);
@@ -212,6 +215,14 @@ export class Checkpointer {
       nextDeadline = Math.min(nextDeadline, player.nextDeadline?.() ?? nextDeadline);
     }
     return { states, dataBytes, nextDeadline };
+  }
+
+  /** Encoding such a view would need the memory that `cacheBytes` saves, and distort the cache's counters. */
+  *#estimateTablesInFile(): Iterable<[ObjectId, number]> {
+    for (const object of this.#context.playback.players.keys()) {
+      const bytes = this.#tools.encoder.hosted(object)?.table?.bytesInFile();
+      if (bytes) yield [object, bytes];
+    }
   }
 
   /**

@@ -1,0 +1,47 @@
+/** A store for tests of the option `cacheBytes`, which must lower the threshold for tables to 2,000 bytes. */
+import { deepEqual } from 'node:assert/strict';
+import type { TableView } from '../../../runtime/objects/base/table-view.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { open, type Tango } from '../../tango.ts';
+import { viewsOf } from './opened-logs.ts';
+
+export const cacheBytes = 64 * 1024;
+export const KEYS = Array.from({ length: 600 }, (_, n) => n);
+const indexes = { length: { by: (text: string) => text.length, version: 1, stored: true } };
+
+/** Some values span blocks, and one value is larger than the cache. */
+export function textOf(n: number, round = 0): string {
+  return `<${n} ${round}>`.padEnd(n === 9 ? 100_000 : 20 + 8 * n, '.');
+}
+
+export function itemsOf(tango: Tango) {
+  return tango.map<number, string>('items', { indexes });
+}
+
+export async function fill(tango: Tango, round = 0): Promise<void> {
+  const map = await itemsOf(tango);
+  await Promise.all(KEYS.map((n) => map.set(n, textOf(n, round))));
+}
+
+/** Reads every entry by its key, by the index, and with an iterator. */
+export async function check(tango: Tango, round = 0): Promise<void> {
+  const map = await itemsOf(tango);
+  const entries = KEYS.map((n) => [n, textOf(n, round)] as const);
+  for (const [n, text] of entries)
+    deepEqual([map.get(n), map.find('length', text.length)], [text, [[n, text]]]);
+  deepEqual([...map], entries);
+}
+
+/** Returns the directory of a new, closed store, whose file has each value once. */
+export async function filled(options: OpenOptions = { cacheBytes }): Promise<string> {
+  const directory = temporaryDirectory();
+  await using tango = await open({ directory, compaction: false, ...options });
+  await fill(tango);
+  await tango.vacuum();
+  return directory;
+}
+
+export function tableViewOf(tango: Tango, name = 'items'): TableView {
+  return [...viewsOf(tango).hosted.byId.values()].find((one) => one.name === name)!.player.table!;
+}
