@@ -35,6 +35,12 @@ async function exported(directory: string): Promise<string> {
   return elementsOf(text);
 }
 
+function storeFrom(name: string): string {
+  const directory = temporaryDirectory();
+  writeFileSync(join(directory, 'log'), gunzipSync(readFileSync(join(FOLDER, name))));
+  return directory;
+}
+
 class VersionedRegister extends TangoRegister<string> {
   static override readonly typeName = 'versioned register';
   static readonly version = 2;
@@ -55,9 +61,7 @@ formats('every format has a sample store', () => {
 
 for (let format = 1; format <= FORMAT; format++) {
   formats(`format ${format} opens with all its contents, and accepts changes`, async () => {
-    const directory = temporaryDirectory();
-    const store = readFileSync(join(FOLDER, `format-${format}.log.gz`));
-    writeFileSync(join(directory, 'log'), gunzipSync(store));
+    const directory = storeFrom(`format-${format}.log.gz`);
     const file = join(FOLDER, `format-${format}.jsonl`);
     const lines = elementsOf(readFileSync(file, 'utf8'));
     const before = digestsIn(directory);
@@ -91,6 +95,31 @@ for (let format = 1; format <= FORMAT; format++) {
     assert.is(await exported(copy), lines);
   });
 }
+
+formats(
+  'a store of format 1 retains its contents through a checkpoint with cacheBytes',
+  async () => {
+    const directory = storeFrom('format-1.log.gz');
+    const tango = await open({ directory, cacheBytes: 2 ** 16 });
+    await tango.map('map');
+    await tango.checkpoint();
+    await tango.close();
+    assert.is(
+      await exported(directory),
+      elementsOf(readFileSync(join(FOLDER, 'format-1.jsonl'), 'utf8')),
+    );
+  },
+);
+
+formats('a table of format 3 is read in the file, with its later changes', async () => {
+  await using tango = await open({
+    directory: storeFrom('990de44e/killed.log.gz'),
+    cacheBytes: 2 ** 16,
+  });
+  const inMemory = await (await tango.at(await tango.sync())).map('map');
+  assert.equal([...(await tango.map('map'))], [...inMemory]);
+  assert.ok(inMemory.size === 24_000 && tango.stats().thread.cacheMisses > 1000);
+});
 
 formats('recovery applies the same linked records of format 4 as playback', () => {
   const log = logOf(gunzipSync(readFileSync(join(FOLDER, 'format-4.log.gz'))));

@@ -9,7 +9,6 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
@@ -137,7 +136,7 @@ async function checkFailedJob(tango: Tango): Promise<void> {
   assert.match(failed[0].stack ?? '', 'at sendMail (mail.js:1:1)');
 }
 
-async function checkStore(commit: string, options: OpenOptions): Promise<void> {
+async function checkStore(commit: string, processes: boolean): Promise<void> {
   const [folder, directory] = [join(FOLDER, commit), temporaryDirectory()];
   const facts = JSON.parse(readFileSync(join(folder, 'facts.json'), 'utf8'));
   writeFileSync(join(directory, 'log'), gunzipSync(readFileSync(join(folder, 'killed.log.gz'))));
@@ -145,14 +144,13 @@ async function checkStore(commit: string, options: OpenOptions): Promise<void> {
   assert.match(await verifyStore(directory), /^ok: /);
   // Open the original store first, then reopen it from the checkpoint that this version wrote.
   for (const isOriginal of [true, false]) {
-    await using tango = await open({ directory, ...options });
+    await using tango = await open({ directory, processes });
     if (commit === '18a8d578') {
       await checkRounds(tango, facts);
       await checkFailedJob(tango);
     }
     await checkIndexedMap(tango, facts);
     await checkOtherCollections(tango);
-    assert.is(tango.stats().thread.cacheMisses > 0, 'cacheBytes' in options);
     await checkJobs(tango, facts);
     const queue = await tango.queue('queue');
     if (isOriginal) await tango.checkpoint();
@@ -163,13 +161,9 @@ async function checkStore(commit: string, options: OpenOptions): Promise<void> {
 for (const commit of ['990de44e', '18a8d578']) {
   for (const processes of [false, true]) {
     released(`${commit}: tables, indexes and jobs, with processes=${processes}`, () =>
-      checkStore(commit, { processes }),
+      checkStore(commit, processes),
     );
   }
 }
-
-released('990de44e: the tables of format 3 are read in the file', () =>
-  checkStore('990de44e', { cacheBytes: 2 ** 20 }),
-);
 
 released.run();

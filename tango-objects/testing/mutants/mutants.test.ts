@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import { testMutants } from '../../../runtime/testing/simulation/mutant-copy.ts';
 import { ANOMALY_MUTANTS } from '../anomalies/anomaly-mutants.ts';
 import { COMMIT_MUTANTS } from './commit-mutants.ts';
+import { FILE_TABLE_MUTANTS } from './file-table-mutants.ts';
 import { MONITORING_MUTANTS } from './monitoring-mutants.ts';
 import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
@@ -22,6 +23,7 @@ testMutants(mutants, [
   ...OBJECT_MUTANTS,
   ...REBASE_MUTANTS,
   ...STORED_INDEX_MUTANTS,
+  ...FILE_TABLE_MUTANTS,
   ...VERSION_MUTANTS,
   ...MONITORING_MUTANTS,
   ...TRIM_MUTANTS,

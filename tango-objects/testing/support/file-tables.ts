@@ -34,8 +34,10 @@ export async function check(tango: Tango, round = 0): Promise<void> {
 }
 
 /** Returns the directory of a new, closed store, whose file has each value once. */
-export async function filled(options: OpenOptions = { cacheBytes }): Promise<string> {
-  const directory = temporaryDirectory();
+export async function filled(
+  options: OpenOptions = { cacheBytes },
+  directory = temporaryDirectory(),
+): Promise<string> {
   await using tango = await open({ directory, compaction: false, ...options });
   await fill(tango);
   await tango.vacuum();

@@ -1,0 +1,81 @@
+/** Mutants of the rules for tables in the file, each with the test that must catch it. */
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
+
+const IN_FILE = 'tango-objects/tables/tables-in-file';
+const LOST = 'tango-objects/tables/lost-tables';
+const FILE_VIEWS = 'runtime/objects/checkpoints/file-views';
+
+export const FILE_TABLE_MUTANTS: readonly Mutant[] = [
+  {
+    what: 'a block of a table in the file is used although its checksum differs',
+    file: 'runtime/objects/playback/table-file',
+    edits: [['true)) !== checksum', 'true)) < 0']],
+    seenBy: [IN_FILE, 'a damaged block fails'],
+  },
+  {
+    what: 'a table in the file is not pinned',
+    file: FILE_VIEWS,
+    edits: [['this.#isClosed ? Infinity : this.#start', 'Infinity']],
+    seenBy: [IN_FILE, 'a pin defers'],
+  },
+  {
+    what: 'a trim does not wait for the pin of a table in the file',
+    file: 'runtime/objects/checkpoints/history-trimmer',
+    edits: [['client.context.now() < endMs', 'false']],
+    seenBy: [IN_FILE, 'a trim waits'],
+  },
+  {
+    what: 'a trim removes a table in the file from a thread with a hold',
+    file: 'runtime/objects/checkpoints/history-trimmer',
+    edits: [[' || cutsTable(true)', '']],
+    seenBy: [IN_FILE, 'after the wait'],
+  },
+  {
+    what: "another process's trim ignores the pin of a table in the file",
+    file: 'runtime/log/trims',
+    edits: [['lowestTablePin(this.#client.memory, false)', 'Infinity']],
+    seenBy: [IN_FILE, 'a pin defers'],
+  },
+  {
+    what: "another process's trim removes a table in the file from a thread with a hold",
+    file: 'runtime/log/trims',
+    edits: [['lowestTablePin(memory, true) < next.position', 'false']],
+    seenBy: [IN_FILE, 'a pin defers'],
+  },
+  {
+    what: 'a failed read of a table in the file does not fail the view',
+    file: FILE_VIEWS,
+    edits: [['player.fail(error);', '']],
+    seenBy: [IN_FILE, 'a damaged block fails'],
+  },
+  {
+    what: 'a view of a table in the file is usable during its reload',
+    file: FILE_VIEWS,
+    edits: [['failure), failViews)', 'failure), () => false)']],
+    seenBy: [LOST, 'while its reload waits'],
+  },
+  {
+    what: 'a view of a table in the file is not reloaded after a missed rebase',
+    file: FILE_VIEWS,
+    edits: [['file.start < this.#covered &&', 'false &&']],
+    seenBy: [LOST, 'missed its rebase'],
+  },
+  {
+    what: 'a transaction commits although it has lost a table in the file',
+    file: 'runtime/objects/changes/transactions',
+    edits: [['repair?.hasLostView === true', 'repair === null']],
+    seenBy: [LOST, 'TRANSACTIONS'],
+  },
+  {
+    what: 'a change has no result if it has lost a table in the file',
+    file: 'runtime/objects/playback/playback',
+    edits: [['this.repair?.deferResult(player, at) ?? result', 'result']],
+    seenBy: [LOST, 'CHANGES'],
+  },
+  {
+    what: 'a trim can interrupt the repeated read of a table in the file',
+    file: FILE_VIEWS,
+    edits: [['const allowTrims = this.preventTrims();', 'const allowTrims = () => {};']],
+    seenBy: [LOST, 'no trim can interrupt'],
+  },
+];
