@@ -21,13 +21,13 @@ export const FILE_TABLE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a trim does not wait for the pin of a table in the file',
     file: 'runtime/objects/checkpoints/history-trimmer',
-    edits: [['client.context.now() < endMs', 'false']],
+    edits: [['tables.delaysTrim()', 'false']],
     seenBy: [IN_FILE, 'a trim waits'],
   },
   {
     what: 'a trim removes a table in the file from a thread with a hold',
     file: 'runtime/objects/checkpoints/history-trimmer',
-    edits: [[' || cutsTable(true)', '']],
+    edits: [[' || isRefused', '']],
     seenBy: [IN_FILE, 'after the wait'],
   },
   {
