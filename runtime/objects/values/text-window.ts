@@ -13,11 +13,13 @@ const LENGTH_MAX = 128;
 
 export class TextWindow {
   readonly #bytes: Buffer;
+  readonly #end: number;
   #start = -1;
   #text = '';
 
-  /** The bytes must never change. */
-  constructor(bytes: Buffer) {
+  /** The bytes must not change while the window is used. No string may extend beyond `end`. */
+  constructor(bytes: Buffer, end = bytes.length) {
+    this.#end = end;
     this.#bytes = bytes;
   }
 
@@ -25,7 +27,8 @@ export class TextWindow {
   read(from: number, length: number): string {
     if (length <= LENGTH_MAX && !this.#covers(from, length)) {
       const start = (this.#start = from - (from % WINDOW_BYTES));
-      this.#text = this.#bytes.toString('latin1', start, start + WINDOW_BYTES + LENGTH_MAX);
+      const end = Math.min(this.#end, start + WINDOW_BYTES + LENGTH_MAX);
+      this.#text = this.#bytes.toString('latin1', start, end);
     }
     return this.peek(from, length);
   }
