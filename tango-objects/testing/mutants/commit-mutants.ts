@@ -319,7 +319,9 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'history is retained although the log is at its limit',
     file: TRIMMER,
-    edits: [['*trim(isTooLong) {', '*trim(isTooLong) { isTooLong = () => false;']],
+    edits: [
+      ['*trim(isTooLong, isUrgent) {', '*trim(isTooLong, isUrgent) { isTooLong = () => false;'],
+    ],
     seenBy: [COMPACTION, 'the size limit takes precedence over historyBytes'],
   },
   {

@@ -1,7 +1,7 @@
 /** A store for tests of the option `cacheBytes`, which must lower the threshold for tables to 2,000 bytes. */
 import { deepEqual } from 'node:assert/strict';
+import { cpSync } from 'node:fs';
 import type { TableView } from '../../../runtime/objects/base/table-view.ts';
-import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango.ts';
 import { viewsOf } from './opened-logs.ts';
@@ -33,12 +33,26 @@ export async function check(tango: Tango, round = 0): Promise<void> {
   deepEqual([...map], entries);
 }
 
+const originals = new Map<boolean, string>();
+
 /** Returns the directory of a new, closed store, whose file has each value once. */
 export async function filled(
-  options: OpenOptions = { cacheBytes },
+  hasChecksums = true,
   directory = temporaryDirectory(),
 ): Promise<string> {
-  await using tango = await open({ directory, compaction: false, ...options });
+  const original = originals.get(hasChecksums) ?? (await createStore(hasChecksums));
+  originals.set(hasChecksums, original);
+  cpSync(original, directory, { recursive: true });
+  return directory;
+}
+
+async function createStore(hasChecksums: boolean): Promise<string> {
+  const directory = temporaryDirectory();
+  await using tango = await open({
+    directory,
+    compaction: false,
+    ...(hasChecksums && { cacheBytes }),
+  });
   await fill(tango);
   await tango.vacuum();
   return directory;
