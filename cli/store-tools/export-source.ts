@@ -30,11 +30,11 @@ export async function openInput(file: string | undefined): Promise<Readable> {
 /**
  * Decompresses the source if it is gzipped, and otherwise passes it through.
  *
- * @param isPartial Whether to tolerate a truncated gzip stream.
+ * @param isPartial Whether to tolerate a truncated gzip stream. Undefined if `--partial` does not apply.
  */
 export async function* unzipped(
   source: AsyncIterable<Uint8Array>,
-  isPartial: boolean,
+  isPartial?: boolean,
 ): AsyncGenerator<Uint8Array> {
   const { first, all } = await peek(source, GZIP.length);
   if (!GZIP.every((byte, i) => first[i] === byte)) return yield* all;
@@ -47,7 +47,8 @@ export async function* unzipped(
     const { code, message } = error as NodeJS.ErrnoException;
     if (!code?.startsWith('Z_')) throw error;
     const text = `the compressed input is damaged or truncated: ${message}`;
-    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; --partial imports what is there`);
+    const remedy = isPartial === undefined ? '' : '; --partial imports what is there';
+    throw new TangoError('ERR_INVALID_ARGUMENT', text + remedy);
   }
 }
 

@@ -1,6 +1,4 @@
 /** Creates a store from an export, atomically (docs/operations/store-tools.md). */
-import { rmdirSync, rmSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
 import { LogMemory } from '../../actors/log-memory.ts';
 import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -8,12 +6,6 @@ import { count } from '../../common/text/numbers.ts';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
-import { retryWhileBusy } from '../../runtime/store/busy-files.ts';
-import { lockDirectory, noSpaceError } from '../../runtime/store/directory-lock.ts';
-import { DiskFolder, makeFolder } from '../../runtime/store/disk-folder.ts';
-import { isFull } from '../../runtime/store/file-system.ts';
-import { directoryError, hasStore } from '../../runtime/store/store-directory.ts';
-import { STORE_NAME } from '../../runtime/store/store-file.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import {
   EXPIRED,
@@ -26,11 +18,10 @@ import { ExportMarks, isMark } from '../../tango-objects/export/export-marks.ts'
 import { InvalidJsonError, parseLine } from '../../tango-objects/export/json-lines.ts';
 import { findWrongUnit } from '../../tango-objects/export/time-units.ts';
 import { open, type Tango } from '../../tango-objects/tango.ts';
+import { createStore, RECORDS_HINT } from './create-store.ts';
 import { unzipped } from './export-source.ts';
 import { textLines } from './text-lines.ts';
 
-/** The subfolder in which the store is built. If an import is killed, the next import removes the folder. */
-const UNFINISHED = 'import.unfinished';
 /** Limits on the changes in flight: their number, and the total length of their lines. */
 const PENDING_MAX = 1024;
 const PENDING_LENGTH_MAX = 4 * 1024 * 1024;
@@ -61,67 +52,12 @@ export interface Imported {
  * message names the line. Also rejects with ERR_LOCKED, ERR_LOG_FULL, ERR_DISK_FULL, or any error from
  * `source`.
  */
-export async function importStore(
+export function importStore(
   directory: string,
   source: AsyncIterable<Uint8Array>,
   options: ImportOptions = {},
 ): Promise<Imported> {
-  const path = resolve(directory);
-  checkEmpty(path);
-  const outermostCreated = makeDirectory(path);
-  try {
-    const lock = await lockDirectory(path, 'import');
-    const unfinished = join(path, UNFINISHED);
-    const removeUnfinished = (): void =>
-      retryWhileBusy(() => rmSync(unfinished, { recursive: true, force: true }));
-    try {
-      // Check again under the lock: another import may have finished first.
-      checkEmpty(path);
-      removeUnfinished();
-      const imported = await fillStore(unfinished, source, options);
-      const folder = new DiskFolder(path);
-      try {
-        folder.rename(join(UNFINISHED, STORE_NAME), STORE_NAME);
-        folder.sync();
-      } catch (error) {
-        throw directoryError(path, error);
-      }
-      return imported;
-    } finally {
-      removeUnfinished();
-      await lock.release();
-    }
-  } catch (error) {
-    removeDirectory(path, outermostCreated);
-    throw error;
-  }
-}
-
-function checkEmpty(path: string): void {
-  if (!hasStore(path)) return;
-  const text = 'the directory already contains a store; import into a new directory';
-  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: directory=${path}`);
-}
-
-/** Creates the directory and its parents. Returns the outermost directory that was created, if any. */
-function makeDirectory(path: string): string | undefined {
-  try {
-    return makeFolder(path);
-  } catch (cause) {
-    if (isFull(cause as Error)) throw noSpaceError(path, cause);
-    const text = `the directory cannot be created: directory=${path}: ${(cause as Error).message}`;
-    throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
-  }
-}
-
-function removeDirectory(path: string, outermost: string | undefined): void {
-  if (outermost === undefined) return;
-  try {
-    for (let folder = path; folder.length >= outermost.length; folder = dirname(folder))
-      rmdirSync(folder);
-  } catch {
-    // The directory is no longer empty, so leave it.
-  }
+  return createStore(directory, (folder) => fillStore(folder, source, options));
 }
 
 /**
@@ -153,7 +89,9 @@ async function writeObjects(
   { logBytes: chosen, isPartial = false, signal, report }: ImportOptions,
 ): Promise<Imported & { readonly neededLogBytes: number | undefined }> {
   const chunks = readLines(source, isPartial);
-  const first = await chunks.next();
+  const first = await chunks.next().catch((error: unknown) => {
+    throw withRecordsHint(error);
+  });
   if (first.done) throw new TangoError('ERR_INVALID_ARGUMENT', 'there are no lines to import');
   const [{ number, fields }] = first.value;
   // The marks are an export's first and last lines. The first line holds the sizes of the exported log.
@@ -181,7 +119,9 @@ async function writeObjects(
     }
     report?.(describe);
   };
-  await importLines(first.value.slice(sizes === undefined ? 0 : 1));
+  await importLines(first.value.slice(sizes === undefined ? 0 : 1)).catch((error: unknown) => {
+    throw sizes === undefined && objects.lines === 0 ? withRecordsHint(error) : error;
+  });
   for await (const lines of chunks) await importLines(lines);
   const notes = marks.check(objects.lines, isPartial);
   notes.push(...(await objects.end(isPartial)));
@@ -379,6 +319,12 @@ class NewObjects {
     const object = await classOfLine(type, fields).beginImport(this.#tango, name);
     this.#started.set(name, { className: type, object, line });
   }
+}
+
+/** Extends an error about the first line, because the input may not be an export at all. */
+function withRecordsHint(error: unknown): unknown {
+  if (!(error instanceof TangoError) || error.code !== 'ERR_INVALID_ARGUMENT') return error;
+  return new TangoError(error.code, `${error.message}; ${RECORDS_HINT}`, { cause: error });
 }
 
 function withLineNumber<T>(line: number, read: () => T): T {

@@ -2,13 +2,18 @@
 import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
 import { show } from '../../common/arguments.ts';
-import { interruptible, SIGNALS } from '../../common/interrupts.ts';
-import { TangoError, type TangoErrorCode } from '../../common/tango-error.ts';
 import { count, humanise } from '../../common/text/numbers.ts';
-import { bytesOption, UsageError } from '../../common/text/option-values.ts';
 import { type ReportProgress, withProgress } from '../../common/text/progress.ts';
-import { UNIT_BYTES_MAX, UNIT_BYTES_MIN } from '../../shared-memory/unit-memory.ts';
+import {
+  directoryOf,
+  EXIT_HELP,
+  isStandardStream,
+  print,
+  type Remedies,
+  withErrorCode,
+} from './command-parts.ts';
 import type { Exported } from './export-store.ts';
+import { importCommand } from './import-command.ts';
 
 const DIRECTORY_HELP = 'directory of a store, as given to open({ directory })';
 const OPENING = 'opening the store';
@@ -29,16 +34,11 @@ const VACUUM_HELP = `
 The store may be open in processes that use processes: true. Feeds and snapshots
 that need the history fail with ERR_TRIMMED. See docs/operations/store-tools.md.
 Exit: 0 success, 1 deleted values remain, or failure, 2 usage error.`;
-const EXIT_HELP = 'Exit: 0 success, 1 failure, 2 usage error.';
-
-/** The remedies that a command appends to its error messages. */
-type Remedies = Partial<Record<TangoErrorCode, string>>;
 
 const SHELL_REMEDIES: Remedies = {
   ERR_LOCKED: 'or run the shell on a copy made with tangolog backup',
 };
 const VACUUM_REMEDIES: Remedies = { ERR_LOCKED: 'or call tango.vacuum() in that process' };
-const IMPORT_REMEDIES: Remedies = { ERR_LOG_FULL: 'import with a larger --log-bytes' };
 
 export function storeCommands(onExit: (code: number) => void): Command[] {
   return [
@@ -207,51 +207,6 @@ function checkMayReplace(file: string, exported: Exported): void {
   throw new Error([...lines, last].join('\n'));
 }
 
-interface ImportFlags {
-  readonly logBytes?: number;
-  readonly partial?: boolean;
-}
-
-function importCommand(): Command {
-  return new Command('import')
-    .summary('create a store from an export')
-    .description('creates a store on disk from an export, atomically')
-    .argument(
-      '<dir>',
-      'directory for the new store, created if necessary; must not contain a store',
-      directoryOf,
-    )
-    .argument('[file]', 'input file, optionally gzipped; standard input if omitted or -')
-    .option(
-      '--log-bytes <size>',
-      "size limit, such as 512MiB (default: the export's limit, usually none)",
-      bytesOption('--log-bytes', { min: UNIT_BYTES_MIN, max: UNIT_BYTES_MAX }),
-    )
-    .option('--partial', 'accept a truncated export')
-    .addHelpText('after', `\nThe format is described in docs/reference/format.md.\n${EXIT_HELP}`)
-    .action((directory: string, file: string | undefined, { logBytes, partial }: ImportFlags) =>
-      withErrorCode(async () => {
-        checkImportOrder(directory, file);
-        const { importStore } = await import('./import-store.ts');
-        const { openInput } = await import('./export-source.ts');
-        const source = await openInput(isStandardStream(file) ? undefined : file);
-        // If the import is still reading, it rejects with this error.
-        source.on('error', () => {});
-        await interruptible(SIGNALS, async (stop) => {
-          stop.onabort = () => {
-            source.destroy(new TangoError('ERR_ABORTED', 'the import was interrupted'));
-          };
-          const options = { logBytes, isPartial: partial, signal: stop };
-          const { objects, notes } = await withProgress('reading the input', (report) =>
-            importStore(directory, source, { ...options, report }),
-          );
-          for (const note of notes) console.error(`note: ${note}`);
-          print(`imported ${count(objects, 'object')} into ${directory}`);
-        }).finally(() => source.destroy());
-      }, IMPORT_REMEDIES),
-    );
-}
-
 function vacuumCommand(onExit: (code: number) => void): Command {
   return new Command('vacuum')
     .summary('shrink a store and erase deleted values')
@@ -292,51 +247,4 @@ function shellCommand(onExit: (code: number) => void): Command {
         process.stdout.write('', () => setImmediate(() => process.exit()).unref());
       }, SHELL_REMEDIES),
     );
-}
-
-/**
- * Rejects an empty path instead of using the current directory: `"$DATA"` is empty if a script forgot to
- * set it.
- */
-function directoryOf(text: string): string {
-  if (text !== '') return text;
-  throw new UsageError('the directory path must not be empty');
-}
-
-/** Throws if the directory argument is a file, which usually means that the arguments are swapped. */
-function checkImportOrder(directory: string, file: string | undefined): void {
-  try {
-    if (!statSync(directory).isFile()) return;
-  } catch {
-    // The import creates a missing directory, and reports any other problem with the path.
-    return;
-  }
-  const values = `dir=${directory}${file === undefined ? '' : ` file=${file}`}`;
-  const text =
-    `the first argument must be the directory for the new store, but it is a file: ${values}; ` +
-    'the order is tangolog import <dir> [file]';
-  throw isStandardStream(file)
-    ? new TangoError('ERR_INVALID_ARGUMENT', text)
-    : new UsageError(text);
-}
-
-function isStandardStream(file: string | undefined): file is undefined | '-' {
-  return file === undefined || file === '-';
-}
-
-/** Runs a command, and prefixes the message of a TangoError with its code, so that scripts can match it. */
-async function withErrorCode(run: () => Promise<void>, remedies: Remedies = {}): Promise<void> {
-  try {
-    await run();
-  } catch (error) {
-    // Compare the name, because the shell uses the package's bundle, which has its own class.
-    if (!(error instanceof Error) || error.name !== 'TangoError') throw error;
-    const { code, message } = error as TangoError;
-    const remedy = remedies[code];
-    throw new Error(`${code}: ${message}${remedy ? `; ${remedy}` : ''}`);
-  }
-}
-
-function print(text: string): void {
-  process.stdout.write(`${text}\n`);
 }

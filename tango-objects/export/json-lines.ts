@@ -131,7 +131,7 @@ function checkNumber(token: string): void {
  * languages print such longer forms, for example 0.10000000000000001 for 0.1. An integer token in a longer
  * form must equal the number exactly.
  */
-function isLosslessNumber(token: string, number: number, isInteger: boolean): boolean {
+export function isLosslessNumber(token: string, number: number, isInteger: boolean): boolean {
   const digits = significantDigits(token);
   if (digits === significantDigits(String(number))) return true;
   if (isInteger) return BigInt(token) === BigInt(number);

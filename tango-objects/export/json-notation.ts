@@ -306,7 +306,7 @@ const TIME = new RegExp(`^${DAY}${CLOCK}${ZONE}$`);
  *
  * Returns the date, or for invalid text a phrase that completes the error message "… must be".
  */
-function parseIsoTime(text: string): Date | string {
+export function parseIsoTime(text: string): Date | string {
   const parts = TIME.exec(text)?.groups;
   if (parts === undefined) {
     return 'a time such as 2026-01-31T12:00:00.000Z, with Z or an offset, or null';

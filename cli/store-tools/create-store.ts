@@ -1,0 +1,80 @@
+/** Creates the store of an import atomically: it is built in a subfolder, and then moved into place. */
+import { rmdirSync, rmSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { TangoError } from '../../common/tango-error.ts';
+import { retryWhileBusy } from '../../runtime/store/busy-files.ts';
+import { lockDirectory, noSpaceError } from '../../runtime/store/directory-lock.ts';
+import { DiskFolder, makeFolder } from '../../runtime/store/disk-folder.ts';
+import { isFull } from '../../runtime/store/file-system.ts';
+import { directoryError, hasStore } from '../../runtime/store/store-directory.ts';
+import { STORE_NAME } from '../../runtime/store/store-file.ts';
+
+/** The subfolder in which the store is built. If an import is killed, the next import removes the folder. */
+const UNFINISHED = 'import.unfinished';
+export const RECORDS_HINT = 'to load your own CSV or JSON into a map, use --map NAME --key FIELD';
+
+/**
+ * Calls `build`, which must leave a closed store in `folder`. If anything fails, no store is left behind.
+ * Rejects like `build`, with ERR_INVALID_ARGUMENT if `directory` has a store, or with ERR_LOCKED.
+ */
+export async function createStore<T>(
+  directory: string,
+  build: (folder: string) => Promise<T>,
+): Promise<T> {
+  const path = resolve(directory);
+  checkEmpty(path);
+  const outermostCreated = makeDirectory(path);
+  try {
+    const lock = await lockDirectory(path, 'import');
+    const unfinished = join(path, UNFINISHED);
+    const removeUnfinished = (): void =>
+      retryWhileBusy(() => rmSync(unfinished, { recursive: true, force: true }));
+    try {
+      // Check again under the lock: another import may have finished first.
+      checkEmpty(path);
+      removeUnfinished();
+      const result = await build(unfinished);
+      const folder = new DiskFolder(path);
+      try {
+        folder.rename(join(UNFINISHED, STORE_NAME), STORE_NAME);
+        folder.sync();
+      } catch (error) {
+        throw directoryError(path, error);
+      }
+      return result;
+    } finally {
+      removeUnfinished();
+      await lock.release();
+    }
+  } catch (error) {
+    removeDirectory(path, outermostCreated);
+    throw error;
+  }
+}
+
+function checkEmpty(path: string): void {
+  if (!hasStore(path)) return;
+  const text = 'the directory already contains a store; import into a new directory';
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: directory=${path}; ${RECORDS_HINT}`);
+}
+
+/** Creates the directory and its parents. Returns the outermost directory that was created, if any. */
+function makeDirectory(path: string): string | undefined {
+  try {
+    return makeFolder(path);
+  } catch (cause) {
+    if (isFull(cause as Error)) throw noSpaceError(path, cause);
+    const text = `the directory cannot be created: directory=${path}: ${(cause as Error).message}`;
+    throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
+  }
+}
+
+function removeDirectory(path: string, outermost: string | undefined): void {
+  if (outermost === undefined) return;
+  try {
+    for (let folder = path; folder.length >= outermost.length; folder = dirname(folder))
+      rmdirSync(folder);
+  } catch {
+    // The directory is no longer empty, so leave it.
+  }
+}

@@ -1,0 +1,81 @@
+/** `tangolog import --map`: loads CSV or JSON into a new map, atomically (docs/guides/importing.md). */
+import { TangoError } from '../../../common/tango-error.ts';
+import { count } from '../../../common/text/numbers.ts';
+import type { ReportProgress } from '../../../common/text/progress.ts';
+import { checkUnreservedName } from '../../../runtime/objects/base/object-type.ts';
+import { hasStore } from '../../../runtime/store/store-directory.ts';
+import { open } from '../../../tango-objects/tango.ts';
+import { createStore } from '../create-store.ts';
+import { addMap, type Fill } from './add-map.ts';
+import { keyOf, MapFiller } from './fill-map.ts';
+import { type RecordInput, readRecords } from './read-records.ts';
+import { atLine, type InputRecord, inputError, type RecordOptions } from './record.ts';
+
+export interface RecordImportOptions extends RecordOptions {
+  /** The name of the new map. */
+  readonly map: string;
+  /** The size limit of a new store. */
+  readonly logBytes?: number | undefined;
+  /** Aborting stops the import between two batches of records, with ERR_ABORTED. */
+  readonly signal?: AbortSignal | undefined;
+  readonly report?: ReportProgress | undefined;
+}
+
+export interface ImportedRecords {
+  readonly records: number;
+  /** Messages about skipped lines and renamed columns. */
+  readonly notes: readonly string[];
+}
+
+/** Creates the store if `directory` has none. If the import fails, it leaves no map and no new store. */
+export async function importRecords(
+  directory: string,
+  input: RecordInput,
+  options: RecordImportOptions,
+): Promise<ImportedRecords> {
+  const { map: name, key, logBytes, signal, report } = options;
+  checkUnreservedName('--map', name);
+  const notes: string[] = [];
+  const batches = readRecords(input, options, (text) => notes.push(text));
+  // Read BEFORE opening the store, so that a wrong file or flag does not change the store at all.
+  let next = await batches.next();
+  if (!next.done) checkKey(next.value[0], key);
+  const fill: Fill<ImportedRecords> = async (map, checkSpace) => {
+    const filler = new MapFiller(map, key);
+    const describe = (): string => `imported ${count(filler.count, 'record')}`;
+    for (; !next.done && !signal?.aborted; next = await batches.next()) {
+      await filler.add(next.value);
+      checkSpace?.();
+      report?.(describe);
+    }
+    if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');
+    report?.(() => `${describe()}, finishing`);
+    return { records: filler.count, notes };
+  };
+  report?.(() => 'opening the store');
+  if (hasStore(directory)) {
+    if (logBytes === undefined) return addMap(directory, name, fill);
+    throw inputError(`--log-bytes applies only to a new store: directory=${directory}`);
+  }
+  return createStore(directory, async (folder) => {
+    // Automatic checkpoints move the records out of the heap, whose size would otherwise limit the import.
+    await using tango = await open({
+      directory: folder,
+      logBytes,
+      historyBytes: 0,
+      durability: 'later',
+    });
+    const imported = await fill(await tango.map(name));
+    await tango.forget(await tango.checkpoint());
+    await tango.flush();
+    return imported;
+  });
+}
+
+function checkKey({ line, fields }: InputRecord, key: string): void {
+  try {
+    keyOf(fields, key);
+  } catch (error) {
+    throw atLine(line, error);
+  }
+}

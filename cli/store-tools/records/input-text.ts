@@ -1,0 +1,115 @@
+/** Decodes a byte stream into chunks of text. It never replaces an invalid character. */
+import { TextDecoder } from 'node:util';
+import { peek } from '../export-source.ts';
+import { atLine, inputError, RECORD_BYTES_MAX } from './record.ts';
+
+export const LINE_BREAKS = /\r\n|\r|\n/g;
+
+/** The first bytes, in hexadecimal, of the files that are commonly mistaken for text in UTF-8 or UTF-16. */
+const OTHER_FILES: readonly (readonly [RegExp, string])[] = [
+  [/^504b0304/, 'a workbook or a ZIP archive'],
+  [/^d0cf11e0/, 'an Excel workbook'],
+  [/^(fffe0000|0000feff|..000000|000000..)/, 'UTF-32 or binary'],
+];
+const SIGNATURE_BYTES = 4;
+
+/**
+ * Yields the text without its byte-order mark. A CRLF is never split between two chunks.
+ * @param encoding The encoding of an input that has no byte-order mark.
+ */
+export async function* decodeText(
+  source: AsyncIterable<Uint8Array>,
+  encoding: string | undefined,
+): AsyncGenerator<string, void> {
+  const { first, all } = await peek(source, SIGNATURE_BYTES);
+  const decoder = new TextDecoder(encodingOf(first, encoding), { fatal: true });
+  // A decoder does not report where it failed. This decoder stays one chunk behind, to find that place.
+  const follower = new TextDecoder(decoder.encoding, { fatal: true });
+  let line = 1;
+  let heldBack = '';
+  const decode = (bytes: Uint8Array, stream: boolean): string => {
+    try {
+      return heldBack + decoder.decode(bytes, { stream });
+    } catch {
+      const text = `the text is not valid ${decoder.encoding.toUpperCase()}`;
+      const remedy = 'save the file as UTF-8, or name its encoding, as in --encoding windows-1252';
+      const before = countLineBreaks(heldBack + validPrefix(follower, bytes));
+      throw atLine(line + before, inputError(`${text}; ${remedy}`));
+    }
+  };
+  for await (const bytes of all) {
+    // Always use `stream`: without it, Node 20 decodes Windows-1252 as Latin-1, which has no euro sign.
+    const decoded = decode(bytes, true);
+    follower.decode(bytes, { stream: true });
+    heldBack = decoded.endsWith('\r') ? '\r' : '';
+    const text = decoded.slice(0, decoded.length - heldBack.length);
+    line += countLineBreaks(text);
+    yield text;
+  }
+  yield decode(new Uint8Array(0), false);
+}
+
+/**
+ * Reads ahead until `isEnough` accepts the text, the input ends, or the text exceeds the largest record.
+ * Returns that text as `head`, and the complete input, including `head`, as `all`.
+ */
+export async function peekText(
+  chunks: AsyncGenerator<string, void>,
+  isEnough: (head: string) => boolean,
+): Promise<{ readonly head: string; readonly all: AsyncGenerator<string, void> }> {
+  let head = '';
+  while (head.length <= RECORD_BYTES_MAX && !isEnough(head)) {
+    const next = await chunks.next();
+    if (next.done) break;
+    head += next.value;
+  }
+  async function* all(): AsyncGenerator<string, void> {
+    yield head;
+    yield* chunks;
+  }
+  return { head, all: all() };
+}
+
+/** Removes the first `count` lines. */
+export async function* skipLines(
+  chunks: AsyncIterable<string>,
+  count: number,
+): AsyncGenerator<string, void> {
+  const breaks = new RegExp(LINE_BREAKS);
+  let left = count;
+  for await (const text of chunks) {
+    breaks.lastIndex = 0;
+    while (left > 0 && breaks.test(text)) left--;
+    if (left === 0) yield text.slice(breaks.lastIndex);
+  }
+}
+
+export function countLineBreaks(text: string): number {
+  return text.match(LINE_BREAKS)?.length ?? 0;
+}
+
+function encodingOf(first: Uint8Array, chosen: string | undefined): string {
+  const start = Buffer.from(first.subarray(0, SIGNATURE_BYTES)).toString('hex');
+  for (const [signature, kind] of OTHER_FILES) {
+    if (signature.test(start))
+      throw inputError(`the file is ${kind}; save the data as CSV or JSON in UTF-8`);
+  }
+  if (start.startsWith('efbbbf')) return 'utf-8';
+  if (start.startsWith('fffe')) return 'utf-16le';
+  if (start.startsWith('feff')) return 'utf-16be';
+  if (chosen !== undefined) return chosen;
+  // In UTF-16, one of the two bytes of an ASCII character is 0.
+  if (first[0] === 0) return 'utf-16be';
+  return first[1] === 0 ? 'utf-16le' : 'utf-8';
+}
+
+/** Returns the text before the first invalid byte. */
+function validPrefix(decoder: TextDecoder, bytes: Uint8Array): string {
+  let text = '';
+  try {
+    for (const byte of bytes) text += decoder.decode(Uint8Array.of(byte), { stream: true });
+  } catch {
+    // The caller reports the error.
+  }
+  return text;
+}

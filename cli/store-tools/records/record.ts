@@ -1,0 +1,72 @@
+/** The types, limits and errors that the readers of CSV and JSON share (docs/guides/importing.md). */
+import { nearestWord, show } from '../../../common/arguments.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import { showBytes } from '../../../common/text/option-values.ts';
+import { CHANGE_BYTES_MAX } from '../../../runtime/objects/values/value-limits.ts';
+
+/** The largest record, measured as UTF-8 text. It leaves room for a record that grows when it is encoded. */
+export const RECORD_BYTES_MAX = CHANGE_BYTES_MAX / 2;
+/** The most field names that an error message lists. */
+const LISTED_FIELDS_MAX = 100;
+
+export const FIELD_TYPES = ['string', 'number', 'bigint', 'boolean', 'date', 'json'] as const;
+export type FieldType = (typeof FIELD_TYPES)[number];
+
+export interface InputRecord {
+  /** The line on which the record starts, counted from 1. */
+  readonly line: number;
+  readonly fields: Record<string, unknown>;
+}
+
+/** Readers yield the records of a whole chunk, because a promise per record costs as much as parsing it. */
+export type RecordBatches = AsyncGenerator<readonly InputRecord[], void>;
+
+/** The flags that control how records are read. record-flags.ts describes them. */
+export interface RecordOptions {
+  readonly key: string;
+  readonly type?: ReadonlyMap<string, FieldType> | undefined;
+  readonly encoding?: string | undefined;
+  readonly delimiter?: string | undefined;
+  readonly headerLine?: number | undefined;
+  readonly quotes?: boolean | undefined;
+  readonly trim?: boolean | undefined;
+  readonly decimal?: '.' | ',' | undefined;
+  readonly bigIntegers?: 'bigint' | 'string' | undefined;
+}
+
+/** Reports a decision that the user may want to check. */
+export type Note = (text: string) => void;
+
+export function inputError(text: string): TangoError {
+  return new TangoError('ERR_INVALID_ARGUMENT', text);
+}
+
+export function tooLargeError(remedy: string): TangoError {
+  const text = `the record is larger than the limit of ${showBytes(RECORD_BYTES_MAX)}`;
+  return new TangoError('ERR_ENTRY_TOO_LARGE', `${text}; ${remedy}`);
+}
+
+/**
+ * Prefixes the message of a TangoError with a place in the input. Other errors are returned unchanged.
+ * @param record The number of the record, if its line has several records.
+ */
+export function atLine(line: number, error: unknown, record?: number): unknown {
+  if (!(error instanceof TangoError)) return error;
+  const place = record === undefined ? `line ${line}` : `line ${line}, record ${record}`;
+  return new TangoError(error.code, `${place}: ${error.message}`, { cause: error });
+}
+
+/** Lists the fields that exist, and suggests the field that is most similar to `wanted`. */
+export function listFields(wanted: string, names: readonly string[]): string {
+  if (names.length === 0) return 'there are no fields';
+  const listed = names.slice(0, LISTED_FIELDS_MAX);
+  const more = names.length > listed.length ? ` and ${names.length - listed.length} more` : '';
+  const near = names.find((name) => folded(name) === folded(wanted)) ?? nearestWord(wanted, listed);
+  const hint = near === undefined ? '' : `; did you mean ${show(near)}?`;
+  return `the fields are ${listed.map(show).join(', ')}${more}${hint}`;
+}
+
+/** Removes the differences of letter case, white space and Unicode normalization from a name. */
+export function folded(name: string): string {
+  return name.normalize().toLowerCase().replace(/\s/g, '');
+}
