@@ -12,7 +12,6 @@ import {
 } from 'node:fs';
 import { extname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -22,44 +21,10 @@ import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
-import { tangolog } from '../tangolog.ts';
 import { describeStore, type StoreReport } from './inspect-store.ts';
+import { CLI, type CommandResult, run, withoutProgress } from './testing/run-command.ts';
 
-const CLI = fileURLToPath(
-  new URL(`../../bench/tangolog${extname(import.meta.url)}`, import.meta.url),
-);
 const RUN_MS_MAX = 20_000;
-
-interface CommandResult {
-  readonly code: number | null;
-  readonly out: string;
-  readonly err: string;
-}
-
-/** On a slow machine, any command may take long enough to show its progress. */
-function withoutProgress(err: string): string {
-  return err.replace(/^progress: .*\n/gm, '');
-}
-
-/** Runs the command line in this process. */
-async function run(...args: readonly string[]): Promise<CommandResult> {
-  const { stdout, stderr } = process;
-  const written = { out: '', err: '' };
-  const [writeOut, writeErr, { isTTY }] = [stdout.write, stderr.write, stderr];
-  stderr.isTTY = false;
-  stdout.write = (piece: string | Uint8Array) => {
-    written.out += typeof piece === 'string' ? piece : Buffer.from(piece).toString('latin1');
-    return true;
-  };
-  stderr.write = (text) => Boolean((written.err += text)) || true;
-  try {
-    return { code: await tangolog(args), out: written.out, err: withoutProgress(written.err) };
-  } finally {
-    stdout.write = writeOut;
-    stderr.write = writeErr;
-    stderr.isTTY = isTTY;
-  }
-}
 
 let folder: string;
 let store: string;

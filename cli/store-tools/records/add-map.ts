@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { show } from '../../../common/arguments.ts';
 import { TangoError } from '../../../common/tango-error.ts';
+import { encodedSize } from '../../../runtime/objects/base/state-growth.ts';
 import { PositionReader } from '../../../runtime/objects/records/log.ts';
 import { openAs } from '../../../runtime/open.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
@@ -12,9 +13,15 @@ import type { TangoMap } from '../../../tango-objects/map/tango-map.ts';
 import { Tango } from '../../../tango-objects/tango.ts';
 
 const TEMPORARY_NAME = /^import\.unfinished\.[\da-f-]{36}$/;
+/** The next checkpoint stores the records again, and a reopened log may count each copy almost twice. */
+const FREE_SHARE_MAX = 1 / 4;
+/** An allowance for the header of a change. A change may also repeat its key in that header. */
+const CHANGE_HEADER_BYTES = 32;
 
-/** Fills the map. It calls `checkSpace`, which may throw, after each batch of records. */
-export type Fill<T> = (map: TangoMap<unknown, unknown>, checkSpace?: () => void) => Promise<T>;
+/** Throws ERR_LOG_FULL if there is no space for a record. */
+export type Reserve = (key: unknown, value: unknown) => void;
+/** Fills the map. It calls `reserve` BEFORE it writes a record. */
+export type Fill<T> = (map: TangoMap<unknown, unknown>, reserve?: Reserve) => Promise<T>;
 
 /** Rejects like open() and `fill`, or with ERR_OBJECT_EXISTS. */
 export async function addMap<T>(directory: string, name: string, fill: Fill<T>): Promise<T> {
@@ -25,7 +32,7 @@ export async function addMap<T>(directory: string, name: string, fill: Fill<T>):
   await (await tango.lock(temporary)).acquire();
   try {
     const map = await tango.map(temporary, { durability: 'later' });
-    const result = await fill(map, () => tango.checkSpace());
+    const result = await fill(map, tango.spaceBudget());
     // The disk always holds a prefix of the log, so a durable rename implies that all records are durable.
     await tango.rename(temporary, name);
     return result;
@@ -76,21 +83,23 @@ class InspectedTango extends Tango {
   }
 
   /**
-   * Without compaction, the log does not enforce its data limit. This throws ERR_LOG_FULL before the import
-   * uses up the space that the application needs for its own changes and its next checkpoint.
+   * Returns undefined if the log enforces its data limit itself. Otherwise the records must not fill the log
+   * to the size at which the application would trim it, not even after several failed imports.
    */
-  checkSpace(): void {
+  spaceBudget(): Reserve | undefined {
     const { compaction, client } = this.world;
-    if (compaction.isOn) return;
+    if (compaction.isOn) return undefined;
     const { used, limit } = this.stats().memory;
-    const free = Math.min(client.space.free(), client.space.limit - client.space.used());
-    if (used <= Math.min(limit, free)) return;
-    const text = 'the records do not fit, and the import does not trim entries from log.append';
-    const remedy = 'raise logBytes, free disk space, or call checkpoint() and forget()';
-    throw new TangoError(
-      'ERR_LOG_FULL',
-      `${text}: used=${used}, max=${limit}, free=${free}; ${remedy}`,
-    );
+    const free = compaction.usedMax() - client.space.used();
+    const max = Math.floor(Math.max(0, Math.min(limit - used, FREE_SHARE_MAX * free)));
+    let needed = 0;
+    return (key, value) => {
+      needed += CHANGE_HEADER_BYTES + encodedSize([key, key, value]);
+      if (needed <= max) return;
+      const text = 'the records would leave too little space to retain the entries from log.append';
+      const remedy = 'raise logBytes, free disk space, or call checkpoint() and forget()';
+      throw new TangoError('ERR_LOG_FULL', `${text}: needed=${needed}, max=${max}; ${remedy}`);
+    };
   }
 
   /** Whether the log retains an entry from `log.append`. */

@@ -1,12 +1,11 @@
 /** Finds the delimiter and the header of a CSV or TSV file, and names its columns. */
 import { show } from '../../../common/arguments.ts';
 import { type Dialect, firstRow } from './csv-rows.ts';
-import { LINE_BREAKS } from './input-text.ts';
+import { HEAD_LENGTH_MAX, LINE_BREAKS } from './input-text.ts';
 import { folded, inputError, listFields, type Note, type RecordOptions } from './record.ts';
 
-/** The header is searched for within this many lines, and this many characters. */
+/** The header is searched for within this many lines. */
 export const HEAD_LINES_MAX = 50;
-const HEAD_LENGTH_MAX = 256 * 1024;
 const DELIMITERS = [',', '\t', ';', '|'];
 
 export interface Header {
@@ -20,11 +19,13 @@ interface Candidate extends Header {
   readonly cells: readonly string[];
   /** The number of cells up to the last cell that is not empty. */
   readonly width: number;
+  /** The index of the last line of the following rows that have the same number of cells. */
+  tableEnd: number;
 }
 
 /**
- * Chooses the widest row that contains the key's name. It must be wider than every row above it, so that a
- * title is skipped, but a record that happens to contain the name is not mistaken for the header.
+ * Chooses the first row that contains the key's name and is wider than every row above it. A title is thus
+ * skipped, but a record that happens to contain the name is not mistaken for the header.
  *
  * If no such row exists, returns the most likely header, whose fields the error message then lists.
  */
@@ -32,31 +33,59 @@ export function findHeader(head: string, options: RecordOptions): Header {
   const { key, delimiter, headerLine, quotes = true } = options;
   const lines = head.slice(0, HEAD_LENGTH_MAX).split(LINE_BREAKS, HEAD_LINES_MAX);
   const starts = headerLine === undefined ? [...lines.keys()] : [0];
-  const candidates: Candidate[] = [];
-  const likely: Candidate[] = [];
-  for (const tried of delimiter === undefined ? DELIMITERS : [delimiter]) {
-    const dialect = { delimiter: tried, quotes };
-    const rows = starts.map((at) => candidateAt(lines, at, dialect)).filter((row) => row.width > 0);
-    let widthAbove = 0;
-    for (const [index, row] of rows.entries()) {
-      if (row.width <= widthAbove) continue;
-      widthAbove = row.width;
-      candidates.push(row);
-      const next = rows[index + 1] ?? row;
-      if (row.width > 1 && next.cells.length === row.cells.length) likely.push(row);
-    }
-  }
-  const withKey = candidates.filter(({ cells }) => cells.map(folded).includes(folded(key)));
-  const [widest] = withKey.sort((a, b) => b.width - a.width || a.skipped - b.skipped);
-  const fallbacks = likely.length > 0 ? likely : candidates;
-  const [first] = fallbacks.sort((a, b) => a.skipped - b.skipped || b.width - a.width);
-  return widest ?? first ?? { dialect: { delimiter: delimiter ?? ',', quotes }, skipped: 0 };
+  const candidates = (delimiter === undefined ? DELIMITERS : [delimiter])
+    .flatMap((tried) => candidatesOf(lines, starts, { delimiter: tried, quotes }))
+    .sort((a, b) => a.skipped - b.skipped || b.width - a.width);
+  const tables = candidates.filter(
+    ({ width, skipped, tableEnd }) => width > 1 && tableEnd > skipped,
+  );
+  // A record such as `2,en|id|fr` looks like a header if it is split at another delimiter.
+  const isRecord = ({ dialect, skipped }: Candidate): boolean =>
+    tables.some(
+      (table) => table.dialect !== dialect && table.skipped < skipped && skipped <= table.tableEnd,
+    );
+  const withKey = candidates.filter(
+    (row) => row.cells.map(folded).includes(folded(key)) && !isRecord(row),
+  );
+  const [first] = withKey;
+  if (first === undefined)
+    return (
+      tables[0] ?? candidates[0] ?? { dialect: { delimiter: delimiter ?? ',', quotes }, skipped: 0 }
+    );
+  // The key's name alone is a title if a wider header follows it directly.
+  const isNext = ({ skipped }: Candidate): boolean =>
+    lines.slice(first.skipped + 1, skipped).every(isBlank);
+  return withKey.find((row) => row.width > 1 && isNext(row)) ?? first;
 }
 
-function candidateAt(lines: readonly string[], skipped: number, dialect: Dialect): Candidate {
-  // A quoted name may span several lines. A title may have any quotes.
-  const cells = firstRow(lines.slice(skipped).join('\n'), dialect) ?? [lines[skipped]];
-  return { dialect, skipped, cells, width: cells.findLastIndex((cell) => !isBlank(cell)) + 1 };
+/** Returns the rows that start at one of `starts`, and are wider than every row above them. */
+function candidatesOf(
+  lines: readonly string[],
+  starts: readonly number[],
+  dialect: Dialect,
+): Candidate[] {
+  const candidates: Candidate[] = [];
+  let table: Candidate | undefined;
+  for (const skipped of starts) {
+    // A quoted name may span several lines. Invalid quotes are reported later, unless they are in a title.
+    const cells =
+      firstRow(lines.slice(skipped).join('\n'), dialect) ??
+      lines[skipped].replaceAll('"', '').split(dialect.delimiter);
+    const width = cells.findLastIndex((cell) => !isBlank(cell)) + 1;
+    if (width > (candidates.at(-1)?.width ?? 0)) {
+      table = { dialect, skipped, cells, width, tableEnd: skipped };
+      candidates.push(table);
+    } else if (table?.cells.length === cells.length) table.tableEnd = skipped;
+    else if (width > 0) table = undefined;
+  }
+  return candidates;
+}
+
+/** Returns the field name for a column that has no name in the header. */
+export function defaultName(column: number, header: readonly string[]): string {
+  let name = `column${column + 1}`;
+  while (header.includes(name)) name += '_';
+  return name;
 }
 
 export function isBlank(cell: string): boolean {
@@ -72,16 +101,16 @@ export function nameColumns(
   options: RecordOptions,
   note: Note,
 ): string[] {
-  const written = cells.map((cell) => cell.trim());
-  const names = [...written];
+  const names = cells.map((cell) => cell.trim());
+  const written = names.map((name, column) => name || defaultName(column, names));
   const chosen = new Set<number>();
   for (const name of new Set([options.key, ...(options.type?.keys() ?? [])])) {
     const column = findColumn(written, name, name === options.key ? '--key' : '--type');
     if (chosen.has(column))
       throw inputError(`the flags spell one field as ${show(names[column])} and as ${show(name)}`);
     chosen.add(column);
-    if (names[column] !== name)
-      note(`the column ${show(names[column])} becomes the field ${show(name)}`);
+    if (written[column] !== name)
+      note(`the column ${show(written[column])} becomes the field ${show(name)}`);
     names[column] = name;
   }
   const seen = new Set<string>();
@@ -98,5 +127,5 @@ function findColumn(names: readonly string[], wanted: string, flag: '--key' | '-
   if (similar.length === 1) return names.indexOf(similar[0]);
   const remedy = ' (if this is not the header, use --header-line or --delimiter)';
   const text = `the header has no field ${show(wanted)} for ${flag}${flag === '--key' ? remedy : ''}`;
-  throw inputError(`${text}: ${listFields(wanted, names.filter(Boolean))}`);
+  throw inputError(`${text}: ${listFields(wanted, names)}`);
 }

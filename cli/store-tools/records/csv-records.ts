@@ -1,12 +1,13 @@
 /** Reads the records of a CSV or TSV file: one object per row, with the field names of the header. */
 import { show } from '../../../common/arguments.ts';
 import { count } from '../../../common/text/numbers.ts';
-import { findHeader, HEAD_LINES_MAX, isBlank, nameColumns } from './csv-header.ts';
+import { defaultName, findHeader, HEAD_LINES_MAX, isBlank, nameColumns } from './csv-header.ts';
 import { csvRows } from './csv-rows.ts';
 import { convertFields } from './field-types.ts';
 import { countLineBreaks, peekText, skipLines } from './input-text.ts';
 import {
   atLine,
+  folded,
   type InputRecord,
   inputError,
   type Note,
@@ -54,10 +55,10 @@ class Columns {
   readonly #givenNames: string[] = [];
   readonly #options: RecordOptions;
   readonly #note: Note;
-  #hasSpaces = false;
+  #isFirstRow = true;
 
   constructor(header: readonly string[], options: RecordOptions, note: Note) {
-    this.#header = header.map((cell) => cell.trim());
+    this.#header = header.map(simplified);
     this.#names = nameColumns(header, options, note);
     this.#template = Object.fromEntries(this.#names.filter(Boolean).map((name) => [name, '']));
     this.#cellsMin = this.#names.findLastIndex(Boolean) + 1;
@@ -68,10 +69,7 @@ class Columns {
   fieldsOf(row: readonly string[]): Record<string, unknown> {
     this.#check(row);
     const cells = this.#options.trim ? row.map((cell) => cell.trim()) : row;
-    if (!this.#hasSpaces && cells.some((cell) => cell.startsWith(' ') || cell.endsWith(' '))) {
-      this.#hasSpaces = true;
-      this.#note('some cells start or end with spaces, which only --trim removes from text');
-    }
+    this.#noteDoubts(row);
     const fields = { ...this.#template };
     for (let column = 0; column < cells.length; column++) {
       const name = this.#names[column];
@@ -85,6 +83,8 @@ class Columns {
 
   #check(cells: readonly string[]): void {
     const { length } = this.#header;
+    if (cells.length > length && cells.some((cell) => /^ +"/.test(cell)))
+      throw inputError('the row has too many cells; remove the space before each opening quote');
     if (cells.length < this.#cellsMin || cells.length > length) {
       const text = `the row has ${count(cells.length, 'cell')}, but the header has ${length}`;
       const delimiter = show(this.#options.delimiter);
@@ -92,17 +92,39 @@ class Columns {
         cells.length > length
           ? `quote a cell that contains ${delimiter}, and remove a surplus ${delimiter} at the end`
           : `add the missing ${delimiter}, or remove the line if it is not a record`;
-      throw inputError(`${text}; ${remedy}`);
+      const other = this.#isFirstRow ? '; if this row is the header, use --header-line' : '';
+      throw inputError(`${text}; ${remedy}${other}`);
     }
     // In a list of words, the name of the only column may well be one of the words.
-    if (length > 1 && cells.every((cell, column) => cell.trim() === this.#header[column]))
+    if (length > 1 && cells.every((cell, column) => simplified(cell) === this.#header[column]))
       throw inputError('the row repeats the header; remove it');
   }
 
+  /** Notes the signs that a valid file may not mean what its author intended. */
+  #noteDoubts(cells: readonly string[]): void {
+    const { key, delimiter } = this.#options;
+    if (this.#isFirstRow && cells.map(folded).includes(folded(key)))
+      this.#note(
+        "the first record contains the key's name; if it is the header, use --header-line",
+      );
+    this.#isFirstRow = false;
+    for (const cell of cells) {
+      if (delimiter === '\t' && cell.includes('\t'))
+        this.#note('quotes enclose a tab; if they are ordinary characters, use --no-quotes');
+      if (cell.startsWith(' "')) this.#note('quotes that follow a space are stored as text');
+      if (!this.#options.trim && (cell.startsWith(' ') || cell.endsWith(' ')))
+        this.#note('some cells start or end with spaces, which only --trim removes from text');
+    }
+  }
+
   #giveName(column: number): string {
-    let name = `column${column + 1}`;
-    while (Object.hasOwn(this.#template, name)) name += '_';
+    const name = defaultName(column, this.#names);
     this.#note(`column ${column + 1} has no name, and becomes the field ${show(name)}`);
     return name;
   }
+}
+
+/** Removes what differs between the headers of concatenated files, such as a byte-order mark. */
+function simplified(cell: string): string {
+  return cell.trim().replaceAll('"', '').toLowerCase();
 }

@@ -55,7 +55,7 @@ export async function* csvRows(
     yield rows.map(numbered);
     checkSize(pending);
   }
-  yield parseRows(pending, dialect).map(numbered);
+  yield parseRows(`${pending}\n`, dialect).map(numbered);
 }
 
 /** Returns the cells of the first row, or undefined if its quotes are invalid. */

@@ -38,8 +38,7 @@ function convert(value: unknown, type: FieldType, options: RecordOptions): unkno
   if (value === null || typeof value === type) return value;
   if (type === 'json' && typeof value !== 'string') return value;
   if (typeof value === 'object') throw inputError('an object or array cannot be converted');
-  // String() would replace the last digits of a large integer with zeros.
-  const text = String(Number.isInteger(value) ? BigInt(value as number) : value).trim();
+  const text = String(value).trim();
   if (type === 'string') return text;
   return text === '' ? null : PARSERS[type](text, options);
 }
@@ -50,7 +49,7 @@ function parseNumber(text: string, { decimal, delimiter }: RecordOptions): numbe
     throw inputError('the point may separate thousands: remove it, or confirm it with --decimal .');
   const mark = decimal ?? '.';
   if (!NUMBERS[mark].test(text)) {
-    const hint = NUMBERS[','].test(text) ? ', or use --decimal , for a decimal comma' : '';
+    const hint = NUMBERS[','].test(text) ? '; only if this is a fraction, use --decimal ,' : '';
     throw inputError(`write it like 1234${mark}5, without units or thousands separators${hint}`);
   }
   const number = exactNumber(text.replace(',', '.'));

@@ -1,6 +1,7 @@
 /** Writes records into an empty map, and checks that each has a key of its own. */
 import { show } from '../../../common/arguments.ts';
 import type { TangoMap } from '../../../tango-objects/map/tango-map.ts';
+import type { Reserve } from './add-map.ts';
 import { atLine, type InputRecord, inputError, listFields } from './record.ts';
 
 /** The most changes in flight. */
@@ -9,10 +10,12 @@ const PENDING_MAX = 1024;
 export class MapFiller {
   readonly #map: TangoMap<unknown, unknown>;
   readonly #keyField: string;
+  readonly #reserve: Reserve | undefined;
   /** The line of each record, in the order of the map's entries. */
   readonly #lines: number[] = [];
 
-  constructor(map: TangoMap<unknown, unknown>, keyField: string) {
+  constructor(map: TangoMap<unknown, unknown>, keyField: string, reserve: Reserve | undefined) {
+    this.#reserve = reserve;
     this.#map = map;
     this.#keyField = keyField;
   }
@@ -41,6 +44,7 @@ export class MapFiller {
       try {
         const key = keyOf(fields, this.#keyField);
         if (entries.has(key) || this.#map.has(key)) throw this.#repeatedError(key, entries.keys());
+        this.#reserve?.(key, fields);
         entries.set(key, fields);
       } catch (error) {
         throw this.#atRecord(this.count - 1, error);

@@ -35,22 +35,21 @@ export async function importRecords(
 ): Promise<ImportedRecords> {
   const { map: name, key, logBytes, signal, report } = options;
   checkUnreservedName('--map', name);
-  const notes: string[] = [];
-  const batches = readRecords(input, options, (text) => notes.push(text));
+  const notes = new Set<string>();
+  const batches = readRecords(input, options, (text) => notes.add(text));
   // Read BEFORE opening the store, so that a wrong file or flag does not change the store at all.
   let next = await batches.next();
   if (!next.done) checkKey(next.value[0], key);
-  const fill: Fill<ImportedRecords> = async (map, checkSpace) => {
-    const filler = new MapFiller(map, key);
+  const fill: Fill<ImportedRecords> = async (map, reserve) => {
+    const filler = new MapFiller(map, key, reserve);
     const describe = (): string => `imported ${count(filler.count, 'record')}`;
     for (; !next.done && !signal?.aborted; next = await batches.next()) {
       await filler.add(next.value);
-      checkSpace?.();
       report?.(describe);
     }
     if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');
     report?.(() => `${describe()}, finishing`);
-    return { records: filler.count, notes };
+    return { records: filler.count, notes: [...notes] };
   };
   report?.(() => 'opening the store');
   if (hasStore(directory)) {

@@ -1,9 +1,11 @@
 /** Decodes a byte stream into chunks of text. It never replaces an invalid character. */
 import { TextDecoder } from 'node:util';
 import { peek } from '../export-source.ts';
-import { atLine, inputError, RECORD_BYTES_MAX } from './record.ts';
+import { atLine, inputError } from './record.ts';
 
 export const LINE_BREAKS = /\r\n|\r|\n/g;
+/** The most characters that are inspected to detect the format and the header. */
+export const HEAD_LENGTH_MAX = 256 * 1024;
 
 /** The first bytes, in hexadecimal, of the files that are commonly mistaken for text in UTF-8 or UTF-16. */
 const OTHER_FILES: readonly (readonly [RegExp, string])[] = [
@@ -50,7 +52,7 @@ export async function* decodeText(
 }
 
 /**
- * Reads ahead until `isEnough` accepts the text, the input ends, or the text exceeds the largest record.
+ * Reads ahead until `isEnough` accepts the text, the input ends, or the text exceeds HEAD_LENGTH_MAX.
  * Returns that text as `head`, and the complete input, including `head`, as `all`.
  */
 export async function peekText(
@@ -58,7 +60,7 @@ export async function peekText(
   isEnough: (head: string) => boolean,
 ): Promise<{ readonly head: string; readonly all: AsyncGenerator<string, void> }> {
   let head = '';
-  while (head.length <= RECORD_BYTES_MAX && !isEnough(head)) {
+  while (head.length <= HEAD_LENGTH_MAX && !isEnough(head)) {
     const next = await chunks.next();
     if (next.done) break;
     head += next.value;

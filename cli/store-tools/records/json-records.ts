@@ -20,6 +20,7 @@ import {
  * a record may start, so that each token belongs to a known line, and each byte to a known record.
  */
 const PIECES = /\r\n?|\n|\{[^\r\n{}]*\}?|[^\r\n{}]+\}?|\}/g;
+const OBJECTS_ONLY = 'a record must be a JSON object, such as {"id":1}';
 
 export async function* jsonRecords(
   chunks: AsyncIterable<string>,
@@ -70,7 +71,9 @@ class JsonReader {
   end(): void {
     if (!this.#builder.done || this.#isInArray) {
       const open = this.#builder.done ? 'the array' : 'this record';
-      throw this.#located(inputError(`the input ends inside ${open}; it may be truncated`));
+      throw this.#located(
+        inputError(`the input ends inside ${open}; it is truncated or malformed`),
+      );
     }
     this.#readPiece(undefined);
     const [name] = this.#unseen;
@@ -94,6 +97,9 @@ class JsonReader {
   #tokensOf(piece: string | undefined): readonly Token[] {
     // Concatenated files may each start with a byte-order mark.
     if (piece === '\ufeff' && this.#builder.done) return [];
+    // The parser would report a word such as `total` only several lines later.
+    if (this.#builder.done && piece !== undefined && /^[\s,[\]]*[^\s,[\]{]/.test(piece))
+      throw inputError(`${OBJECTS_ONLY}: found ${show(piece.trim())}`);
     try {
       return this.#tokenize(piece);
     } catch (error) {
@@ -112,8 +118,7 @@ class JsonReader {
         this.#isInArray = !this.#isInArray;
         return;
       }
-      if (token.name !== 'startObject')
-        throw inputError('a record must be a JSON object, such as {"id":1}');
+      if (token.name !== 'startObject') throw inputError(OBJECTS_ONLY);
       this.#startLine = this.#line;
       this.#bytes = pieceBytes;
     }

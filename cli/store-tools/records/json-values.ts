@@ -1,4 +1,4 @@
-/** Builds values from JSON text with stream-json. Unlike JSON.parse, it rejects what it would have to drop. */
+/** Builds values from JSON text with stream-json. Unlike JSON.parse, it rejects what it would lose. */
 import { getManyValues, none } from 'stream-chain/core';
 import { Assembler } from 'stream-json/core/assembler.js';
 import { jsonParser, type Token } from 'stream-json/core/parser.js';
@@ -33,9 +33,11 @@ export function jsonTokenizer(isSequence: boolean): Tokenize {
 /** Consumes tokens. Whenever `done` is true, `current` is a complete value. */
 export class ValueBuilder extends Assembler {
   readonly #bigIntegers: RecordOptions['bigIntegers'];
+  readonly #types: RecordOptions['type'];
 
-  constructor({ bigIntegers }: RecordOptions) {
+  constructor({ bigIntegers, type }: Pick<RecordOptions, 'bigIntegers' | 'type'>) {
     super();
+    this.#types = type;
     this.#bigIntegers = bigIntegers;
   }
 
@@ -51,6 +53,9 @@ export class ValueBuilder extends Assembler {
   }
 
   #numberOf(text: string): number | bigint | string {
+    // These types are converted from the digits as they are written.
+    const type = this.depth === 1 && this.#types?.get(this.key as string);
+    if (type === 'string' || type === 'bigint') return text;
     if (this.#bigIntegers !== undefined && isInteger(text) && !Number.isSafeInteger(Number(text)))
       return this.#bigIntegers === 'bigint' ? BigInt(text) : text;
     const number = exactNumber(text);
@@ -63,9 +68,9 @@ export class ValueBuilder extends Assembler {
 }
 
 /** Parses the text of one JSON value. */
-export function parseJson(text: string, options: RecordOptions): unknown {
+export function parseJson(text: string, { bigIntegers }: RecordOptions): unknown {
   const tokenize = jsonTokenizer(false);
-  const builder = new ValueBuilder(options);
+  const builder = new ValueBuilder({ bigIntegers });
   for (const token of [...tokenize(text), ...tokenize()]) builder.consume(token);
   return builder.current;
 }

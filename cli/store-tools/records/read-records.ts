@@ -25,7 +25,7 @@ export async function* readRecords(
 
 /** The name decides only if the first characters are ambiguous, as in a header such as `[id],[name]`. */
 function isJson(head: string, file: string, options: RecordOptions): boolean {
-  if (options.delimiter !== undefined) return false;
+  if (options.delimiter !== undefined || options.headerLine !== undefined) return false;
   if (/^\s*(?:\{\s*"|\[\s*\{)/.test(head)) return true;
   if (/\.(?:jsonl?|ndjson)(?:\.gz)?$/i.test(file)) return true;
   return /^\s*[[{]/.test(head) && !/\.[ct]sv(?:\.gz)?$/i.test(file);

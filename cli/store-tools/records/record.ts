@@ -34,7 +34,7 @@ export interface RecordOptions {
   readonly bigIntegers?: 'bigint' | 'string' | undefined;
 }
 
-/** Reports a decision that the user may want to check. */
+/** Reports a decision that the user may want to check. A repeated text is shown once. */
 export type Note = (text: string) => void;
 
 export function inputError(text: string): TangoError {
