@@ -125,7 +125,7 @@ function findColumn(names: readonly string[], wanted: string, flag: '--key' | '-
   if (names.includes(wanted)) return names.indexOf(wanted);
   const similar = names.filter((name) => folded(name) === folded(wanted));
   if (similar.length === 1) return names.indexOf(similar[0]);
-  const remedy = ' (if this is not the header, use --header-line or --delimiter)';
+  const remedy = ' (if this line is a title, use --header-line; see also --delimiter)';
   const text = `the header has no field ${show(wanted)} for ${flag}${flag === '--key' ? remedy : ''}`;
   throw inputError(`${text}: ${listFields(wanted, names)}`);
 }
