@@ -168,7 +168,8 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
    */
   async close(): Promise<void> {
     await this.#cancelStarts();
-    this.#terminateStarting();
+    // In Bun, a terminated thread would keep its locks on a shared store, so let it exit by itself.
+    if (this.#options.memory.descriptors === undefined) this.#terminateStarting();
     // Stop the journal FIRST. The housekeeper seals the log when a thread exits, and the journal could then
     // no longer fill the holes among its last entries.
     const { sizes, threads } = this.#options.memory;
@@ -337,6 +338,8 @@ export class ActorSystem<Data extends ActorThreadData = ActorThreadData> {
         this.#isCodeBroken = false;
       },
       () => {
+        // close() has cancelled the start, and stops the threads itself.
+        if (this.#isClosing) return;
         // Terminate a thread that runs but failed to become ready. Its exit is then handled as usual.
         void worker.terminate();
         this.#onFailedLaunch(thread);

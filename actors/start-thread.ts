@@ -22,6 +22,18 @@ const PNP_LOADER = /\.pnp\.(?:cjs|loader\.mjs)$/;
 /** The cached Node options for the log's threads. */
 let execArgv: string[] | undefined;
 
+let isStartedByLibrary = false;
+
+/** Called by the entry modules of actor threads and pool threads, BEFORE they open a file. */
+export function markLibraryThread(): void {
+  isStartedByLibrary = true;
+}
+
+/** Returns true if tangolog has started the calling thread, and so has chosen its Worker options. */
+export function isLibraryThread(): boolean {
+  return isStartedByLibrary;
+}
+
 /** Like `new Worker()`, with filtered options. Throws ERR_UNSUPPORTED if Node forbids threads. */
 export function startThread(entry: URL, options: WorkerOptions): Worker {
   const { NODE_OPTIONS = '', ...env } = process.env;

@@ -30,6 +30,8 @@ export async function loadActors(
     return {
       specs: [{ id: clientActor(thread), actor }],
       adopt,
+      // Bun does not close the files of a thread that exits.
+      finish: () => task?.close(),
       release: () => {
         actor.release();
         task?.close();

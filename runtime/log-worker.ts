@@ -4,9 +4,10 @@ import { type ActorThreadData, runActorThread, takeOver } from '../actors/actor-
 import type { SocketAddress } from '../actors/local-socket.ts';
 import { LogMemory } from '../actors/log-memory.ts';
 import { ioThread } from '../actors/placement.ts';
+import { markLibraryThread } from '../actors/start-thread.ts';
 import { serveTables, type Table } from '../actors/table-registry.ts';
 import { MonitorConnection, monitorLocation, watchThreads } from '../actors/watch.ts';
-import type { BackendThreadData } from './backends/backend.ts';
+import type { ActorFactory, BackendThreadData } from './backends/backend.ts';
 import { loadBackendActor } from './backends/backend-thread.ts';
 import { loadActors } from './load-actors.ts';
 import type { ClientTimes } from './log/client-options.ts';
@@ -28,6 +29,7 @@ void start(workerData as LogThreadData);
  * while a module with top-level await is starting.
  */
 async function start(data: LogThreadData): Promise<void> {
+  markLibraryThread();
   const { thread, incarnation, times, backend } = data;
   const memory = new LogMemory(data.buffers);
   const monitor = monitorLocation(memory, data.watch);
@@ -38,7 +40,7 @@ async function start(data: LogThreadData): Promise<void> {
   // Otherwise `workerData` would retain the tables until the thread exits.
   data.tables.length = 0;
   // Load the code BEFORE taking over, so that the stand-in continues if that fails.
-  const createActors =
+  const createActors: ActorFactory =
     isBackendThread && backend
       ? await loadBackendActor(backend)
       : await loadActors(memory, thread, backend);
@@ -47,7 +49,10 @@ async function start(data: LogThreadData): Promise<void> {
   // Register BEFORE taking over, so that this thread's death is detected even while the owner is blocked.
   let isPrepared = isMonitor;
   if (!isMonitor) void connection.connect().introduced.then(() => (isPrepared = true));
-  if (!(await takeOver(data, memory.threads, () => isPrepared))) return data.control.close();
+  if (!(await takeOver(data, memory.threads, () => isPrepared))) {
+    createActors.discard?.();
+    return data.control.close();
+  }
   const listening = isMonitor ? watchThreads(monitor) : Promise.resolve();
   const registered = listening.then(() => connection.connect().introduced);
   // A failure is reported to the owner later, when the owner asks whether this thread is ready.

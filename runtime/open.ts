@@ -131,6 +131,7 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
     const registrar = await Registrar.listen(memory, flight, thread + 1);
     cleanups.push(() => registrar.close());
     const backendClient = await backend.connect();
+    cleanups.push(() => backendClient.close?.());
     const own = { memory, kind, flight, thread, incarnation, times, standIns };
     const link = new MailboxLink({ ...own, ...backendClient.linkOptions, repair });
     cleanups.push(() => link.leave());
@@ -155,7 +156,7 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
         // Attached threads are notified first, so that their operations fail with ERR_CLOSED.
         await registrar.close();
         standIns?.close();
-        await system.close();
+        await Promise.all([system.close(), backendClient.close?.()]);
         await backend.close();
       },
     });
@@ -268,6 +269,7 @@ export async function attachAs<T extends Tango>(
     const memory = new LogMemory(handle.buffers);
     if (memory.sizes.hasWindow) (await import('./store/file-reader.ts')).readFromStore(memory);
     const backendClient = await connectBackend(handle, { memory, link: kind });
+    cleanups.push(() => backendClient.close?.());
     const flight = new Flight(memory.threads, thread);
     const own = { memory, kind, flight, thread, incarnation, times: handle.times };
     const link = new MailboxLink({ ...own, ...backendClient.linkOptions, repair });
@@ -288,7 +290,10 @@ export async function attachAs<T extends Tango>(
     while (memory.threads.hasStandIns() && !hasOwnerClosed)
       await new Promise<void>((resolve) => setTimeout(resolve, HAND_OVER_POLL_MS));
     const { isOwnerGone } = attachment;
-    const closeShared = (): Promise<void> => attachment.leave();
+    const closeShared = async (): Promise<void> => {
+      await attachment.leave();
+      await backendClient.close?.();
+    };
     tango = new Type({ handle, memory, link, backendClient, watched, isOwnerGone, closeShared });
   } catch (error) {
     for (const cleanup of cleanups.reverse()) await cleanup();

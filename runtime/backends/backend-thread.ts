@@ -6,15 +6,12 @@
  * Every actor thread loads this module, so it must import other modules only on demand.
  */
 
-import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { ActorThread } from '../log/log-client.ts';
 import type { BackendTask } from '../recovery/housekeeper.ts';
-import type { BackendThreadData } from './backend.ts';
+import type { ActorFactory, BackendThreadData } from './backend.ts';
 
 /** Loads the code of the backend's actor, and returns the function that creates the actor. */
-export async function loadBackendActor(
-  backend: BackendThreadData,
-): Promise<(on: ActorThread) => HostedActors> {
+export async function loadBackendActor(backend: BackendThreadData): Promise<ActorFactory> {
   switch (backend.kind) {
     case 'disk': {
       const { journalOn } = await import('../journal/journal.ts');

@@ -152,6 +152,16 @@ export interface BackendClient {
    * it.
    */
   beforeDetach(link: MailboxLink): Promise<TangoError | undefined>;
+
+  /** Resolves once the client's files are closed. Call it AFTER the link has left. It must not reject. */
+  close?(): Promise<unknown>;
+}
+
+/** Creates the actors of a thread. */
+export interface ActorFactory {
+  (on: ActorThread): HostedActors;
+  /** Closes the files that were opened for the actors, if the actors will never be created. */
+  discard?(): void;
 }
 
 export type BackendStats = Pick<TangoStats, 'disk' | 'cluster' | 'processes'>;

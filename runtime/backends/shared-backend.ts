@@ -77,7 +77,7 @@ class SharedDiskBackend extends MemoryBackend {
   async loadStandIn(): Promise<(on: ActorThread) => HostedActors> {
     const { maintainerWith } = await import('../processes/file-maintainer.ts');
     assert(this.#access !== undefined, 'connect() must be called first');
-    return maintainerWith({ ...this.#access, descriptors: [], close: () => {} });
+    return maintainerWith({ ...this.#access, descriptors: [], close: async () => {} });
   }
 
   override async start(_link: MailboxLink, log: FlushableLog): Promise<void> {
@@ -157,21 +157,22 @@ async function clientWith(
     upstream: (client) => new SharedFileClient(client, access),
     ownStep: (client) => client.upstream as SharedFileClient,
   };
-  return new SharedDiskClient(memory, linkOptions, recovered, () =>
-    access.processes().map(statsOf),
-  );
+  const processes = (): ProcessStats[] => access.processes().map(statsOf);
+  return new SharedDiskClient(memory, linkOptions, recovered, { processes, close: access.close });
 }
 
 class SharedDiskClient extends DiskBackendClient {
+  readonly close: StoreAccess['close'];
   readonly #processes: () => ProcessStats[];
 
   constructor(
     memory: LogMemory,
     linkOptions: BackendClient['linkOptions'],
     recovered: Recovered | undefined,
-    processes: () => ProcessStats[],
+    { processes, close }: Pick<StoreAccess, 'close'> & { processes(): ProcessStats[] },
   ) {
     super(memory, linkOptions, recovered);
+    this.close = close;
     this.#processes = processes;
   }
 

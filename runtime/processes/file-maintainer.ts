@@ -271,8 +271,9 @@ function throwUnlessTangoError(error: unknown): void {
 /** Opens the store, and returns the function that creates the maintainer on the backend thread. */
 export async function loadMaintainer(
   location: SharedStoreLocation,
-): Promise<(on: ActorThread) => HostedActors> {
-  return maintainerWith(await openStoreAccess(location, true));
+): Promise<{ (on: ActorThread): HostedActors; discard(): void }> {
+  const access = await openStoreAccess(location, true);
+  return Object.assign(maintainerWith(access), { discard: () => void access.close() });
 }
 
 /** Returns the function that creates the maintainer. It closes `access` when it finishes. */

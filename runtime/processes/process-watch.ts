@@ -69,7 +69,9 @@ export function processWatchTask(
   location: SharedStoreLocation,
 ): BackendTask {
   let watch: ProcessWatch | undefined;
+  let isClosed = false;
   const round = (): void => {
+    if (isClosed) return;
     try {
       watch ??= new ProcessWatch(client, location, openWatchAccess(location));
       watch.round();
@@ -83,7 +85,10 @@ export function processWatchTask(
   return {
     everyMs: intervalMsOf(client.times.sessionTimeoutMs),
     round,
-    close: () => watch?.close(),
+    close: () => {
+      if (!isClosed) watch?.close();
+      isClosed = true;
+    },
   };
 }
 

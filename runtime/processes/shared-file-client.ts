@@ -304,7 +304,7 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     this.#watcher.close();
     this.pageLock.cancel();
     this.#client.memory.descriptors?.take(this.#client.incarnation);
-    this.#access.close();
+    void this.#access.close();
   }
 
   /**

@@ -1,6 +1,5 @@
 /** The files and system calls through which one thread reaches a shared store. Tests can simulate them. */
 import { fstatSync, watch, writeSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nap } from '../../shared-memory/idle.ts';
 import { LockPage } from '../../shared-memory/lock-page.ts';
@@ -8,6 +7,7 @@ import { performance } from '../../shared-memory/real-time.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import { closedError } from '../log/open-state.ts';
 import { diskFileOn, type FileCheck, fileCheck } from '../store/disk-folder.ts';
+import { type OpenFile, openFile } from '../store/open-file.ts';
 import type { PageName } from '../store/page-users.ts';
 import {
   type LivenessSources,
@@ -68,13 +68,14 @@ export interface StoreAccess extends WriteAccess {
   watch(onWrite: () => void): (() => void) | undefined;
   readonly liveness: LivenessSources;
   processes(): ProcessRecord[];
-  close(): void;
+  /** Releases all locks before it returns. Every call resolves once the files are closed. Never rejects. */
+  close(): Promise<unknown>;
 }
 
 /**
  * Opens the store for the calling thread. The thread takes a shared lock on the store and enters the roster,
- * so it stays a member of its process even if the owner's thread dies. The locks are on FileHandles, which
- * Node closes when a thread exits, whatever the thread's `trackUnmanagedFds`.
+ * so it stays a member of its process even if the owner's thread dies. The locks end with the thread
+ * (open-file.ts).
  *
  * @param mayGrow Whether growTo() will be called.
  */
@@ -84,20 +85,21 @@ export async function openStoreAccess(
 ): Promise<StoreAccess> {
   const { directory } = location;
   const path = join(directory, STORE_NAME);
-  const handles: FileHandle[] = [];
-  const opened = async (path: string, flags: string): Promise<FileHandle> =>
-    handles[handles.push(await open(path, flags)) - 1];
+  const handles: OpenFile[] = [];
+  const opened = async (path: string, flags: string): Promise<OpenFile> =>
+    handles[handles.push(await openFile(path, flags)) - 1];
   let roster: ProcessRoster | undefined;
   let writeLock: OpenWriteLock | undefined;
-  const close = (): void => {
+  let closed: Promise<unknown> | undefined;
+  const close = (): Promise<unknown> => {
     succeeds(() => roster?.close());
-    writeLock?.close().catch(() => {});
-    roster = writeLock = undefined;
-    for (const handle of handles.splice(0).reverse()) unlockAndClose(handle).catch(() => {});
+    roster = undefined;
+    closed ??= Promise.allSettled([writeLock?.close(), ...handles.reverse().map(unlockAndClose)]);
+    return closed;
   };
   try {
     const log = await opened(path, 'r+');
-    const { dev, ino } = await log.stat({ bigint: true });
+    const { dev, ino } = fstatSync(log.fd, { bigint: true });
     if (dev !== location.file.dev || ino !== location.file.ino) throw replacedError(directory);
     roster = rosterOn(log.fd);
     if (!(await lockShared(log)) || !roster.attach(location.process)) throw closedError();
@@ -124,7 +126,7 @@ export async function openStoreAccess(
       close,
     };
   } catch (error) {
-    close();
+    await close();
     throw directoryError(directory, error);
   }
 }
@@ -133,7 +135,7 @@ export interface OpenWriteLock extends WriteAccess, Pick<SystemWriteLock, 'descr
 
 /** Returns the write lock for a thread that has the store's file open as `log`. */
 export async function openWriteLock(
-  log: FileHandle,
+  log: OpenFile,
   store: StoreFile,
   location: Pick<SharedStoreLocation, 'directory' | 'directoryId' | 'pageBuffer'>,
 ): Promise<OpenWriteLock> {

@@ -61,6 +61,7 @@ export interface BackendTask {
   /** The longest interval between two rounds. It also applies while the log does not change. */
   readonly everyMs: number;
   round(): void;
+  /** Closes the task's files. Later calls of round() and close() do nothing. */
   close(): void;
 }
 

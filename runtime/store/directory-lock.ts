@@ -26,7 +26,6 @@ import {
   unlinkSync,
   writeSync,
 } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { basename, join } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
@@ -42,6 +41,7 @@ import {
 } from './directory-holder.ts';
 import { type FileIdentity, isSameFile, modifiedMs, unlessMissing } from './disk-folder.ts';
 import { isFull } from './file-system.ts';
+import { type OpenFile, openFile } from './open-file.ts';
 import { adoptFile, removeUnusable, WRITE_FLAGS } from './side-files.ts';
 import { STORE_NAME } from './store-file.ts';
 import { StoreLock, sleepOneMs } from './store-lock.ts';
@@ -130,9 +130,9 @@ export class DirectoryLock {
   readonly directory: string;
   /** The lock on the store's file, if the directory has a store. Read-only outside this module. */
   store: StoreLock | undefined;
-  #lockFile: FileHandle | undefined;
+  #lockFile: OpenFile | undefined;
 
-  constructor(directory: string, file?: FileHandle) {
+  constructor(directory: string, file?: OpenFile) {
     this.directory = directory;
     this.#lockFile = file;
   }
@@ -214,9 +214,9 @@ async function acquire(
     const holder = await removeDeadFolder(path, quietMs);
     if (holder !== undefined) throw lockedError(holder, directory);
   }
-  const file = await open(path, WRITE_FLAGS).catch((error: unknown) => {
+  const file = await openFile(path, WRITE_FLAGS).catch((error: unknown) => {
     removeUnusable(path, error);
-    return open(path, WRITE_FLAGS);
+    return openFile(path, WRITE_FLAGS);
   });
   const lock = new DirectoryLock(directory, file);
   let hasLock = false;
@@ -273,7 +273,7 @@ function isLingering(path: string): boolean {
 }
 
 /** Identifies the holder in the lock file. This only improves error messages, so a full disk is ignored. */
-function writeHolder(file: FileHandle, use: DirectoryUse): void {
+function writeHolder(file: OpenFile, use: DirectoryUse): void {
   try {
     ftruncateSync(file.fd);
     writeSync(file.fd, JSON.stringify(thisThread(use)), 0);
@@ -287,7 +287,7 @@ function writeHolder(file: FileHandle, use: DirectoryUse): void {
  * never attribute the lock to the old holder. It clears the file under a shared lock, which proves that the
  * file has no holder. Returns false if the file is locked.
  */
-function tryClearAndLock(file: FileHandle): boolean {
+function tryClearAndLock(file: OpenFile): boolean {
   if (!tryLock(file, false)) return false;
   ftruncateSync(file.fd);
   unlock(file);

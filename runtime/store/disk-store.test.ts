@@ -1,4 +1,4 @@
-import fs, { existsSync, readdirSync, readlinkSync, writeFileSync } from 'node:fs';
+import fs, { writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -10,6 +10,7 @@ import { firstProjection } from '../../actors/projection.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { openFilesIn } from '../../shared-memory/testing/open-files.ts';
 import { journalOn } from '../journal/journal.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import { open } from '../open.ts';
@@ -152,21 +153,14 @@ inLongRun(diskStore)('a store remembers a larger number of storage units', async
 
 diskStore('a failed open leaves no file open', async () => {
   await fill({ logBytes: MIB, entryBytesMax: 4096 });
-  const before = openFiles();
+  const before = openFilesIn(directory);
   const store = await DiskStore.open(directory);
   assert.throws(() => store.optionsFor({ backpointers: 8 }), /backpointers/);
   await store.close();
   writeFileSync(join(directory, 'log'), new Uint8Array(100), { flag: 'r+' });
   const error = await DiskStore.open(directory).catch((cause) => cause);
   assert.is(error.code, 'ERR_CORRUPT');
-  assert.equal(openFiles(), before);
+  assert.equal(openFilesIn(directory), before);
 });
-
-/** Returns the paths of this process's open files in the test directory. */
-function openFiles(): string[] {
-  const files = readdirSync('/proc/self/fd').map((file) => `/proc/self/fd/${file}`);
-  const paths = files.map((file) => (existsSync(file) ? readlinkSync(file) : ''));
-  return paths.filter((path) => path.startsWith(directory));
-}
 
 diskStore.run();

@@ -12,7 +12,6 @@
  *   the users of pages    page-users.ts
  */
 import { fstatSync, statSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { TangoError } from '../../common/tango-error.ts';
@@ -27,6 +26,7 @@ import {
   sharedError,
 } from './directory-holder.ts';
 import { type FileIdentity, isSameFile } from './disk-folder.ts';
+import { type OpenFile, openFile, openIfExists } from './open-file.ts';
 import { hasUsers, type PageUsers, tryUsePage } from './page-users.ts';
 import { pidsOf, readProcesses, rosterOn } from './process-files.ts';
 import { NO_JOINING, PROCESS_MAX, type ProcessRoster } from './process-roster.ts';
@@ -36,7 +36,6 @@ import {
   FILE_BYTE,
   hasByteRanges,
   isRangeLocked,
-  openIfExists,
   tryLock,
   tryLockRange,
   unlock,
@@ -70,7 +69,7 @@ export interface SystemWriteLock {
 
 /** The lock that the log's owner, or a tool, holds on a store's file. */
 export class StoreLock {
-  readonly file: FileHandle;
+  readonly file: OpenFile;
   readonly identity: FileIdentity;
   readonly roster: ProcessRoster;
   readonly directoryId: number;
@@ -79,7 +78,7 @@ export class StoreLock {
   readonly #directory: string;
   #forbidsJoining = false;
 
-  private constructor(directory: string, file: FileHandle, identity: FileIdentity) {
+  private constructor(directory: string, file: OpenFile, identity: FileIdentity) {
     this.#directory = directory;
     this.file = file;
     this.identity = identity;
@@ -204,14 +203,15 @@ export class StoreLock {
 
 /** Returns the system's write lock for a thread that has the store's file open as `log`. */
 export async function openSystemWriteLock(
-  log: FileHandle,
+  log: OpenFile,
   { directory, directoryId }: { readonly directory: string; readonly directoryId: number },
 ): Promise<SystemWriteLock> {
   if (hasByteRanges(log.fd))
     return { ...writeLockOn(log.fd, [FILE_BYTE + 1, 1]), ...writersOn(log.fd) };
-  const folder = await open(directory, 'r');
+  const folder = await openFile(directory, 'r');
   try {
-    if (idOf(await folder.stat({ bigint: true })) !== directoryId) throw replacedError(directory);
+    if (idOf(fstatSync(folder.fd, { bigint: true })) !== directoryId)
+      throw replacedError(directory);
     return {
       ...writeLockOn(folder.fd, wholeFile(folder.fd)),
       addWriter: () => {},
@@ -230,7 +230,7 @@ export function replacedError(directory: string): TangoError {
 }
 
 /** Takes a shared lock on the store's file, for a thread. Resolves to false if another run owns it. */
-export async function lockShared(log: FileHandle): Promise<boolean> {
+export async function lockShared(log: OpenFile): Promise<boolean> {
   for (let attempts = 1; !tryLock(log, false); attempts++) {
     if (attempts === ATTEMPTS_MAX) return false;
     await sleepOneMs();
@@ -242,7 +242,7 @@ export async function lockShared(log: FileHandle): Promise<boolean> {
  * Adds the calling thread to the users of `page`. Rejects with ERR_LOCKED if a stopped process prevents it.
  */
 export async function usePage(
-  log: FileHandle,
+  log: OpenFile,
   page: LockPage,
   directory: string,
 ): Promise<PageUsers> {

@@ -7,9 +7,9 @@
  * Linux a new lock replaces the descriptor's own locks in its range. So the ranges of one descriptor must not
  * overlap. On macOS, the addon can only lock a whole file.
  */
-import { type FileHandle, open } from 'node:fs/promises';
 import { TangoError } from '../../common/tango-error.ts';
 import { loadLocks, type SystemLocks } from './lock-addon.ts';
+import { type OpenFile, openIfExists } from './open-file.ts';
 
 export type ByteRange = readonly [offset: number, length: number];
 
@@ -22,7 +22,7 @@ export const FILE_BYTE = 2 ** 40;
 const ALREADY_LOCKED_CODES = ['EAGAIN', 'EACCES', 'EBUSY'];
 
 /** Keeps locked files reachable. Garbage collection would close a FileHandle and release its lock. */
-const held = new Set<FileHandle>();
+const held = new Set<OpenFile>();
 let loaded: SystemLocks | undefined;
 let supportsRanges: boolean | undefined;
 
@@ -80,35 +80,27 @@ export function isRangeLocked(descriptor: number, range: ByteRange, countsShared
 }
 
 /** Like tryLockRange(), for a file as a whole. */
-export function tryLock(file: FileHandle, isExclusive = true): boolean {
+export function tryLock(file: OpenFile, isExclusive = true): boolean {
   if (!tryLockRange(file.fd, wholeFile(file.fd), isExclusive)) return false;
   held.add(file);
   return true;
 }
 
 /** Turns the exclusive lock of tryLock() into a shared lock. The file is never unlocked in between. */
-export function downgrade(file: FileHandle): void {
+export function downgrade(file: OpenFile): void {
   addon().tryDowngradeLock(file.fd, ...wholeFile(file.fd));
 }
 
 /** Releases the lock of tryLock(), and leaves the file open. */
-export function unlock(file: FileHandle): void {
+export function unlock(file: OpenFile): void {
   if (held.delete(file)) unlockRange(file.fd, wholeFile(file.fd));
 }
 
 /** Unlocks and closes the file. */
-export async function unlockAndClose(file: FileHandle): Promise<void> {
+export async function unlockAndClose(file: OpenFile): Promise<void> {
   // Unlock explicitly: a child that is being spawned shares the descriptor and would prolong the lock.
   unlock(file);
   await file.close();
-}
-
-/** Opens a file, or resolves to undefined if it is missing. */
-export function openIfExists(path: string, flags: string): Promise<FileHandle | undefined> {
-  return open(path, flags).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return undefined;
-    throw error;
-  });
 }
 
 /** Resolves to true if the file exists and is locked exclusively. Needs no write permission. */

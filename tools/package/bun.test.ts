@@ -125,6 +125,22 @@ test('shares a store with processes of Bun and Node, which are killed', async ()
   assert.equal(await linesOf(program), ['1', '2']);
 });
 
+test('closes the files of a shared store while its threads start, and afterwards', async () => {
+  const helper = urlOf('../../shared-memory/testing/open-files.js');
+  const program = `const { openFilesIn } = await import(${helper});
+    for (const hasStarted of [false, true]) {
+      const tango = await open({ directory: 'data', processes: true });
+      const before = openFilesIn('data').length;
+      // Reading the handle starts the threads.
+      globalThis.handle = tango.handle;
+      if (hasStarted) await tango.actorStats();
+      else while (openFilesIn('data').length === before);
+      await tango.close();
+      console.log(openFilesIn('data').length);
+    }`;
+  assert.equal(await linesOf(program), ['0', '0']);
+});
+
 test('all threads agree on the end of a lease', async () => {
   const program = `const tableUrl = ${urlOf('../../shared-memory/process-table.js')};
     const { allocateProcessTable, ProcessTable } = await import(tableUrl);

@@ -1,5 +1,5 @@
 /** Tests opening and closing a store with `processes: true`. `OPENS=` sets the number of repeated opens. */
-import { existsSync, readdirSync, readlinkSync, realpathSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { sequencerActor } from '../../../actors/actor-ids.ts';
@@ -19,7 +19,6 @@ import { failureOf, SharedDirectory, WAIT_MS_MAX } from './shared-directory.ts';
 const OPENS = Number(process.env.OPENS ?? 200);
 const OPENS_PER_REPORT = 5000;
 const SMALL = { logBytes: 2 ** 18, entryBytesMax: 4096, storageUnits: 1, replicas: 1 };
-const DESCRIPTORS = '/proc/self/fd';
 
 const shared = new SharedDirectory();
 const test = shared.suite('opening a shared store');
@@ -131,42 +130,6 @@ longTest("keeps the changes of durability: 'later' after a close and after a kil
     if (ending === 'closeLog') assert.ok((await tango.log.tail()) < tail + 10);
     await tango.close();
   }
-});
-
-/** Returns the files of the store that this process has open. */
-function openFiles(): string[] {
-  const directory = realpathSync(shared.directory);
-  return readdirSync(DESCRIPTORS).flatMap((name) => {
-    const link = join(DESCRIPTORS, name);
-    try {
-      return [readlinkSync(link)].filter((path) => path.startsWith(directory));
-    } catch {
-      // The descriptor was closed after the listing.
-      return [];
-    }
-  });
-}
-
-(existsSync(DESCRIPTORS) ? longTest : test.skip)('leaves no file of the store open', async () => {
-  await shared.openPeer();
-  const tango = await shared.open();
-  const attached = await attach(tango.handle);
-  await (await attached.lock('lock')).acquire();
-  const thread = shared.add(Peer.inThread());
-  await thread.run(async ({ library }, handle) => {
-    await (await (await library.attach(handle)).map('map')).set(1, 1);
-  }, tango.handle);
-  await thread.kill();
-  for (const what of ['journal', 'housekeeper'] as const) await tango.kill(what);
-  const waiting = failureOf((await tango.queue('queue')).take());
-  await (await tango.map('map')).set(2, 2);
-  assert.match(await failureOf(shared.open({ entryBytesMax: 2 ** 20 })), /^ERR_INVALID_ARGUMENT/);
-  assert.ok(openFiles().length > 0);
-  await attached.close();
-  await tango.close();
-  assert.match(await waiting, /^ERR_CLOSED/);
-  await until('all files are closed', () => openFiles().length === 0).catch(() => {});
-  assert.equal(openFiles(), []);
 });
 
 /** Creates a store whose next process gets the number after `process`. */

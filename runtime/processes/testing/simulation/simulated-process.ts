@@ -320,7 +320,7 @@ export class SimulatedProcess {
       watch: () => undefined,
       liveness: machine.leases.sources,
       processes: () => [],
-      close: () => file.close(),
+      close: () => Promise.resolve(file.close()),
     };
   }
 
