@@ -23,7 +23,7 @@ export interface WorkloadDefinition<K extends KnobSpecs = KnobSpecs, D = unknown
   readonly knobs?: K;
   /** If false, the workload has only the standard knobs that `knobs` lists. */
   readonly standardKnobs?: boolean;
-  /** Returns the reason why a combination of knobs is invalid, if it is. `rate` is the value of `--rate`. */
+  /** Returns the reason why a combination of knobs is invalid, if it is. `rate` is one value of `--rate`. */
   check?(knobs: KnobValues<K>, rate: number | undefined): string | undefined;
   /** Returns the settings that do not follow from the standard knobs. */
   settings?(knobs: KnobValues<K>): Settings;
@@ -90,7 +90,7 @@ export interface Settings extends Partial<Pick<StandardKnobs, 'clients' | 'clien
   readonly kinds?: readonly string[];
   /** The length of the intervals of `Outcome.ended`. Defaults to 100 ms. */
   readonly intervalMs?: number;
-  /** Each client makes at least this many blocking calls, and only their latency is recorded. */
+  /** At full speed, each client makes at least this many blocking calls, and only they get a latency. */
   readonly calls?: number;
   /** The target rate of one more client, which has the last index and is not measured. */
   readonly extraClientRate?: number;

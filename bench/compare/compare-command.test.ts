@@ -7,6 +7,7 @@ import { UsageError } from '../../common/text/option-values.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { syntheticRun } from '../report/testing/synthetic-runs.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
+import { select } from '../sweep/testing/select.ts';
 import type { Point } from '../sweep/trial.ts';
 import {
   type CompareOptions,
@@ -138,6 +139,36 @@ compare('assumes the default for a knob that one run lacks', async () => {
   assert.is(refusal, '');
   assert.match(lines.join('\n'), /clients=2/);
 });
+
+compare('matches points by their target rate, also with a run of an earlier release', async () => {
+  const runAt = (...rate: number[]) =>
+    syntheticRun({ ...SHAPE, knobs: { ...SHAPE.knobs, rate } }).file;
+  const rates = (await compared(runAt(100, 200, 300), runAt(300, 100, 50))).lines.filter((line) =>
+    line.startsWith('rate '),
+  );
+  assert.is(rates.length, 4);
+  for (const line of rates) assert.match(line, /^rate +([13]00) ?\/s +\1 ?\/s .* rate=\1$/);
+  const { lines } = await compared({ ...A, rate: 200 }, runAt(100, 200));
+  assert.match(lines.join(' '), /all points: .* rate=200 /);
+  const { refusal } = await compared(runAt(1, 2), runAt(3));
+  assert.is(refusal, 'A ran with rate 1,2 and B with rate 3: use the same --rate');
+});
+
+compare(
+  'matches YCSB of an earlier release with the same properties, and with no others',
+  async () => {
+    const knobs = { mix: ['b'], store: ['tangolog', 'postMessage'], records: [10_000] };
+    const { file: earlier } = syntheticRun({ workload: 'ycsb', knobs, repeats: 3 });
+    const comparedWith = async (...more: string[]) => {
+      const args = ['--store=tangolog,postMessage', '-prequestdistribution=zipfian', ...more];
+      return compared(earlier, { ...earlier, points: (await select('ycsb', ...args)).points });
+    };
+    const { lines } = await comparedWith();
+    assert.is(lines.filter((line) => line.startsWith('rate ')).length, 2);
+    const { refusal } = await comparedWith('-pfieldlength=50');
+    assert.match(refusal, /no point in common: fieldlength is 100 in A and 50 in B$/);
+  },
+);
 
 const REJECTED: Readonly<Record<string, readonly [b: unknown, why: RegExp]>> = {
   'an unsupported format': [{ ...B, format: 2 }, /unsupported format: expected 1, found 2$/],

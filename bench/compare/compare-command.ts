@@ -18,7 +18,13 @@ import { wrap } from '../run/run-report.ts';
 import { isCoreToCore } from '../sweep/core-to-core.ts';
 import { loadWorkloads } from '../sweep/load-workloads.ts';
 import { RUN_FORMAT, type RunFile, type RunTrial } from '../sweep/run-file.ts';
-import { type KnobValue, type Point, varyingKnobs } from '../sweep/trial.ts';
+import {
+  type KnobValue,
+  type Point,
+  TARGET_RATE,
+  targetRates,
+  varyingKnobs,
+} from '../sweep/trial.ts';
 import { pointOf } from '../workloads/workload.ts';
 import { type Ratio, REPEATS_MIN, ratioOf } from './ratio.ts';
 
@@ -226,9 +232,10 @@ function linesOf(text: string, width: number): string[] {
   return wrap(text, 0, width).split('\n');
 }
 
-function showKnobs({ workload, knobs }: Point, isShown: (name: string) => boolean): string {
+function showKnobs({ workload, knobs, rate }: Point, isShown: (name: string) => boolean): string {
   const shown = Object.entries(knobs).filter(([name]) => isShown(name));
   const words = shown.map(([name, value]) => `${flagOf(name).slice(2)}=${value}`);
+  if (rate !== undefined && isShown(TARGET_RATE)) words.push(`rate=${rate}`);
   return [...(isShown('workload') ? [workload] : []), ...words].join(' ');
 }
 
@@ -260,8 +267,8 @@ interface CommonPoint {
 export function commonPoints(a: RunFile, b: RunFile): CommonPoint[] {
   const trialsOf = ({ trials }: RunFile, index: number) =>
     trials.filter(({ point }) => point === index);
-  const keyOf = ({ workload, knobs }: Point) =>
-    JSON.stringify([workload, Object.entries(knobs).sort()]);
+  const keyOf = ({ workload, knobs, rate, properties }: Point) =>
+    JSON.stringify([workload, rate, Object.entries({ ...knobs, ...properties }).sort()]);
   const indexInB = new Map(b.points.map((point, index) => [keyOf(point), index]));
   const common = a.points
     .map((point, index) => ({
@@ -282,19 +289,34 @@ function explainNoCommonPoint(a: RunFile, b: RunFile): string {
   if (!workloads[0].some((one) => workloads[1].includes(one))) {
     return `the workloads differ: A has ${workloads[0].join(', ')}, B has ${workloads[1].join(', ')}`;
   }
-  const names = unique([...a.points, ...b.points].flatMap(({ knobs }) => Object.keys(knobs)));
+  const reason =
+    describeDisjoint(a, b, 'knobs') ??
+    describeDisjoint(a, b, 'properties') ??
+    'run both sweeps with the same knob values';
+  return `A and B have no point in common: ${reason}`;
+}
+
+/** Describes the first knob or property of which the runs have no value in common. */
+function describeDisjoint(
+  a: RunFile,
+  b: RunFile,
+  part: 'knobs' | 'properties',
+): string | undefined {
+  const names = unique(
+    [...a.points, ...b.points].flatMap((point) => Object.keys(point[part] ?? {})),
+  );
+  const format = (values: readonly (KnobValue | undefined)[]): string =>
+    values.map((value) => value ?? 'not given').join(', ');
   for (const name of names) {
-    const [ofA, ofB] = [a, b].map((run) => unique(run.points.map(({ knobs }) => knobs[name])));
+    const [ofA, ofB] = [a, b].map((run) => unique(run.points.map((point) => point[part]?.[name])));
     if (ofA.some((value) => ofB.includes(value))) continue;
-    const format = (values: readonly (KnobValue | undefined)[]): string =>
-      values.map((value) => (value === undefined ? 'not given' : value)).join(', ');
-    return `A and B have no point in common: ${flagOf(name)} is ${format(ofA)} in A and ${format(ofB)} in B`;
+    return `${part === 'knobs' ? flagOf(name) : name} is ${format(ofA)} in A and ${format(ofB)} in B`;
   }
-  return 'A and B have no point in common: run both sweeps with the same knob values';
+  return undefined;
 }
 
 /**
- * Throws a UsageError if the runs differ in the duration of a trial or in the target rate. Unless
+ * Throws a UsageError if the runs differ in the duration of a trial or share no target rate. Unless
  * `anyMachine` is set, it also throws if they differ in the processor or the number of cores.
  */
 function checkComparable(a: RunFile, b: RunFile, anyMachine: boolean): void {
@@ -303,8 +325,9 @@ function checkComparable(a: RunFile, b: RunFile, anyMachine: boolean): void {
       `the trials lasted ${a.seconds} s in A and ${b.seconds} s in B: use the same --seconds`,
     );
   }
-  if (a.rate !== b.rate) {
-    const [ofA, ofB] = [a, b].map(({ rate }) => (rate === undefined ? 'no rate' : `rate ${rate}`));
+  const rates = [a, b].map(({ points }) => targetRates(points));
+  if (rates.flat().length > 0 && !rates[0].some((rate) => rates[1].includes(rate))) {
+    const [ofA, ofB] = rates.map((list) => (list.length === 0 ? 'no rate' : `rate ${list}`));
     throw new UsageError(`A ran with ${ofA} and B with ${ofB}: use the same --rate`);
   }
   const differences = machineDifferences(a, b);
@@ -352,12 +375,13 @@ export async function readRun(folder: string): Promise<RunFile> {
   const invalid = invalidField(run);
   if (invalid)
     throw new UsageError(`${path} is damaged: the field "${invalid}" is missing or invalid`);
-  // Fill in default values for the knobs that a run from an older version does not have.
+  // Fill in the knobs, the properties and the target rate that the points of an older version lack.
   const workloads = await loadWorkloads();
   const file = run as unknown as RunFile;
-  const points = file.points.map((point) => {
+  const points = file.points.map((stored) => {
+    const point = { ...(file.rate !== undefined && { rate: file.rate }), ...stored };
     const workload = workloads.find(({ name }) => name === point.workload);
-    return workload === undefined ? point : pointOf(workload, point.knobs);
+    return workload === undefined ? point : pointOf(workload, point.knobs, point);
   });
   return { ...file, points };
 }

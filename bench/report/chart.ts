@@ -6,7 +6,7 @@
 
 import type { Knob, MeasuredPoint, MeasuredPoints } from '../sweep/measured-run.ts';
 import type { KnobValue } from '../sweep/trial.ts';
-import { knobValue } from '../sweep/trial.ts';
+import { knobValue, TARGET_RATE } from '../sweep/trial.ts';
 import {
   capitalize,
   describeKnobs,
@@ -84,6 +84,8 @@ export interface CurvePoint {
   /** Text that is drawn next to the point, such as `256`, and its long form for the tooltip. */
   readonly label?: string;
   readonly title?: string;
+  /** True if the point did not reach its target rate. It is drawn as a cross instead of a dot. */
+  readonly isBehind?: boolean;
 }
 
 /** The size of the palette. */
@@ -97,13 +99,16 @@ export function metricPanels(run: MeasuredPoints, x: Knob | string, y: string): 
   const isByMetric = typeof x === 'string';
   const along = isByMetric ? mainKnob(run) : x;
   const xName = isByMetric ? x : x.name;
-  const curvePoint = ({ point, metrics }: MeasuredPoint): CurvePoint[] => {
+  const curvePoint = ({ point, metrics, isBehind }: MeasuredPoint): CurvePoint[] => {
     const at = isByMetric ? metrics[xName]?.median : knobValue(point, xName);
     if (at === undefined || !(y in metrics)) return [];
     const { median, min, max } = metrics[y];
-    if (!isByMetric || along === undefined) return [{ x: at, y: median, min, max }];
-    const label = showKnob(along.name, knobValue(point, along.name));
-    return [{ x: at, y: median, min, max, label, title: describeKnobs(point, [along]) }];
+    const plain = { x: at, y: median, min, max, ...(isBehind && { isBehind }) };
+    if (!isByMetric || along === undefined) return [plain];
+    const title = describeKnobs(point, [along]);
+    // A target needs no label, because it equals the rate on the axis unless the point fell behind.
+    if (along.name === TARGET_RATE || title === '') return [{ ...plain, title }];
+    return [{ ...plain, title, label: showKnob(along.name, knobValue(point, along.name)) }];
   };
   const repeatsOf = ({ trials }: MeasuredPoint): CurvePoint[] =>
     trials.map(({ figures }) => ({ x: figures[xName], y: figures[y] }));
@@ -129,30 +134,34 @@ export function facetPanels(
   curvesOf: (name: string, points: readonly MeasuredPoint[]) => Curve[],
 ): Panel[] {
   const others = varying.filter((knob) => knob !== along);
-  let colours = 1;
   const coloured = others.filter(
-    ({ values }, i) => (colours *= values.length) <= COLOURS || i === 0,
+    (_knob, i) => i === 0 || groupByKnobs(points, others.slice(0, i + 1)).length <= COLOURS,
   );
   const faceted = others.slice(coloured.length);
   const panels = groupByKnobs(points, faceted).map((facet) => {
     const curves = groupByKnobs(facet, coloured).flatMap((group) => {
       const sorted = along === undefined ? group : groupByKnobs(group, [along]).flat();
-      return curvesOf(describeKnobs(group[0].point, coloured), sorted);
+      return curvesOf(nameOf(group, coloured), sorted);
     });
-    const note = capitalize(describeKnobs(facet[0].point, faceted));
+    const note = capitalize(nameOf(facet, faceted));
     return { ...axes, note, curves: curves.filter((curve) => curve.points.length > 0) };
   });
   return withSharedScales(panels.filter(({ curves }) => curves.length > 0));
 }
 
+/** Names a group by its values of `knobs`. If none applies to it, the name is, for example, `no link`. */
+function nameOf([{ point }]: readonly MeasuredPoint[], knobs: readonly Knob[]): string {
+  return describeKnobs(point, knobs) || knobs.map(({ name }) => `no ${wordsOf(name)}`).join(', ');
+}
+
 /** Returns one group for each combination of the knobs' values that occurs, in the order of the values. */
-function groupByKnobs(
+export function groupByKnobs(
   points: readonly MeasuredPoint[],
   [knob, ...rest]: readonly Knob[],
 ): (readonly MeasuredPoint[])[] {
   if (points.length === 0) return [];
   if (knob === undefined) return [points];
-  // A workload may lack the knob.
+  // A knob may not apply to a workload or a store.
   return [...knob.values, undefined].flatMap((value) => {
     const group = points.filter(({ point }) => knobValue(point, knob.name) === value);
     return groupByKnobs(group, rest);
@@ -177,10 +186,13 @@ function rangeOf(values: readonly number[]): number[] {
 }
 
 /**
- * Chooses the numeric knob that curves follow. Prefers knobs that change the number of operations in flight,
- * and among them the knob with the most values. Returns undefined if no numeric knob varies.
+ * Chooses the numeric knob that curves follow. Prefers the target rate, then the knobs that change the number
+ * of operations in flight, and among them the knob with the most values. Returns undefined if no numeric knob
+ * varies.
  */
 export function mainKnob({ varying }: MeasuredPoints): Knob | undefined {
+  const target = varying.find(({ name }) => name === TARGET_RATE);
+  if (target !== undefined) return target;
   const numeric = varying.filter(({ isNumeric }) => isNumeric);
   const load = ['window', 'clients'].flatMap((name) =>
     numeric.filter((knob) => knob.name === name),

@@ -13,7 +13,7 @@ import {
   type MeasuredRun,
   mergeNotes,
 } from '../sweep/measured-run.ts';
-import { knobValue } from '../sweep/trial.ts';
+import { fixedValues, knobValue, targetRates } from '../sweep/trial.ts';
 import type { PaperResults } from './paper-section.ts';
 import { describePauses, outagesOf } from './timeline-section.ts';
 import {
@@ -30,8 +30,6 @@ import {
 
 /** The maximum number of trial notes that the header lists. */
 const NOTES_MAX = 8;
-/** A point has reached the target rate if its rate is at least this fraction of the target. */
-const REACHED_FRACTION = 0.99;
 
 /** A labelled value, such as the machine or the date, and its explanation in small print. */
 type Fact = readonly [name: string, value: string, meaning?: string | undefined];
@@ -49,25 +47,28 @@ export function headlineOf(run: MeasuredRun): string | undefined {
   const outage = describeOutage(run);
   const best = fastestPoint(run);
   if (outage !== undefined || best === undefined) return outage;
-  const { rate } = run.file;
+  const rates = targetRates(run.file.points);
   const highest = best.metrics.rate_per_s.median;
   const showRate = (perS: number) => `${humanise(perS)} ${operationsOf(best.point.workload)}/s`;
   const latencies = latenciesOf(run);
-  if (rate === undefined)
+  if (rates.length === 0)
     return `Highest rate: ${showRate(highest)}${describePoint(run, best, latencies[0])}.`;
-  // Of the points that reached the target, name the point with the lowest tail latency.
+  // Of the points that reached the highest target, name the point with the lowest tail latency.
   const tail = latencies.find((name) => name.includes('_p99_')) ?? latencies[0];
   const tailOf = ({ metrics }: MeasuredPoint) => metrics[tail]?.median ?? Number.POSITIVE_INFINITY;
-  const [lowest] = run.points
-    .filter((point) => reaches(point, rate))
-    .sort((a, b) => tailOf(a) - tailOf(b));
-  const target = `The target of ${showRate(rate)}`;
-  if (lowest !== undefined) return `${target} was reached${describePoint(run, lowest, tail)}.`;
-  return `${target} was not reached. The highest rate was ${humanise(highest, '/s')}.`;
-}
-
-function reaches({ metrics }: MeasuredPoint, rate: number): boolean {
-  return metrics.rate_per_s?.median >= rate * REACHED_FRACTION;
+  const targetOf = ({ point }: MeasuredPoint) => point.rate ?? 0;
+  const [reached] = run.points
+    .filter(({ isBehind }) => !isBehind)
+    .sort((a, b) => targetOf(b) - targetOf(a) || tailOf(a) - tailOf(b));
+  if (reached === undefined) {
+    const missed =
+      rates.length > 1 ? 'No target was' : `The target of ${showRate(rates[0])} was not`;
+    return `${missed} reached. The highest rate was ${humanise(highest, '/s')}.`;
+  }
+  const target = showRate(targetOf(reached));
+  const start =
+    rates.length > 1 ? `Highest target reached: ${target}` : `The target of ${target} was reached`;
+  return `${start}${describePoint(run, reached, tail)}.`;
 }
 
 /** Describes how long no operation completed after a failure. Returns undefined if nothing failed. */
@@ -104,19 +105,24 @@ function describePoint(
 
 /** Describes which knobs varied, which were fixed, and how often each point was measured. */
 export function describeRun({ file, varying }: MeasuredRun, paper?: PaperResults): string {
-  const { points, repeats, seconds, rate } = file;
+  const { points, repeats, seconds } = file;
   if (points.length === 0) {
     const names = listWords(paper?.experiments.map(({ name }) => name) ?? []);
     return names === '' ? 'This report has no measurements.' : `Experiments that ran: ${names}.`;
   }
   const trials = `${count(repeats, 'trial')} of ${seconds} s${points.length > 1 ? ' each' : ''}`;
-  const load = rate === undefined ? 'at full speed' : `at a target rate of ${humanise(rate, '/s')}`;
+  const rates = targetRates(points);
+  const paced =
+    rates.length > 1
+      ? `${rates.length} target rates`
+      : `a target rate of ${humanise(rates[0], '/s')}`;
+  const load = `at ${rates.length === 0 ? 'full speed' : paced}`;
   const varied = varying.map(
     ({ name, values }) => `${wordsOf(name)} ${listWords(values.map((one) => showKnob(name, one)))}`,
   );
-  const fixed = Object.entries(points[0].knobs)
-    .filter(([name]) => !varying.some((knob) => knob.name === name))
-    .map(([name, value]) => `${wordsOf(name)} ${showKnob(name, value)}`);
+  const fixed = Object.entries(fixedValues(points, 'knobs')).map(
+    ([name, value]) => `${wordsOf(name)} ${showKnob(name, value)}`,
+  );
   return [
     `${count(points.length, 'point')} with ${trials}, ${load}.`,
     varied.length > 0 ? `Varied: ${varied.join('; ')}.` : '',
@@ -153,7 +159,7 @@ export function factsOf({ file }: MeasuredRun, paper?: PaperResults): Fact[] {
 
 /** Returns the warnings as sentences, the most serious first. */
 export function warningsOf({ file, points }: MeasuredRun, paper?: PaperResults): string[] {
-  const { rate, repeats, trials } = file;
+  const { repeats, trials } = file;
   const warnings: string[] = [];
   const ran = paper?.experiments ?? [];
   const notRun = paper?.experiment.experiments?.filter(
@@ -174,7 +180,7 @@ export function warningsOf({ file, points }: MeasuredRun, paper?: PaperResults):
   const done = trials.filter(hasMetrics);
   const failed = trials.length - done.length;
   if (failed > 0) warnings.push(`${failed} of ${planned} trials failed and are omitted.`);
-  if (rate !== undefined) warnings.push(...missedRate(points, rate));
+  warnings.push(...missedRates(points, targetRates(file.points)));
   const crowded = done.filter(({ figures }) => figures.is_oversubscribed).length;
   if (crowded > 0)
     warnings.push(`Busy threads outnumbered the cores in ${crowded} of ${done.length} trials.`);
@@ -191,16 +197,19 @@ export function warningsOf({ file, points }: MeasuredRun, paper?: PaperResults):
   return warnings;
 }
 
-function missedRate(points: readonly MeasuredPoint[], rate: number): string[] {
+function missedRates(points: readonly MeasuredPoint[], rates: readonly number[]): string[] {
   const missed = points
-    .filter((point) => !reaches(point, rate))
+    .filter(({ isBehind }) => isBehind)
     .flatMap(({ metrics }) => metrics.rate_per_s?.median ?? []);
   if (missed.length === 0) return [];
   const where = points.length === 1 ? '' : ` at ${missed.length} of ${points.length} points`;
+  const what =
+    rates.length > 1
+      ? `The target rate was not reached${where}.`
+      : `The target rate of ${humanise(rates[0], '/s')} was not reached${where}; ` +
+        `the lowest rate was ${humanise(Math.min(...missed), '/s')}.`;
   return [
-    `The target rate of ${humanise(rate, '/s')} was not reached${where}; ` +
-      `the lowest rate was ${humanise(Math.min(...missed), '/s')}. ` +
-      'Operations then queue up for as long as the trial runs, so their latency is not meaningful.',
+    `${what} Operations then queue up for as long as the trial runs, so their latency is not meaningful.`,
   ];
 }
 

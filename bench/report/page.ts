@@ -100,6 +100,9 @@ function draw(panel: Panel, width: number): unknown {
 
 function curveMarks({ name, style, points, repeats = [] }: Curve, x: Axis): Plot.Markish {
   const [position, colour] = [{ x: 'x', y: 'y' }, () => name];
+  const behind = points.filter(({ isBehind }) => isBehind);
+  const others = points.filter(({ isBehind }) => !isBehind);
+  const cross = { symbol: 'times', r: 6, strokeWidth: 2, ariaDescription: 'fell behind' };
   return [
     Plot.dot(repeats, { ...position, fill: colour, r: 2, opacity: 0.3 }),
     Plot.ruleX(points, { x: 'x', y1: 'min', y2: 'max', stroke: colour, filter: 'max' }),
@@ -110,7 +113,8 @@ function curveMarks({ name, style, points, repeats = [] }: Curve, x: Axis): Plot
       // Words have no order, so the line only shows which points belong together.
       opacity: hasWords(x) ? 0.3 : 1,
     }),
-    style === undefined ? Plot.dot(points, { ...position, fill: colour }) : null,
+    style === undefined ? Plot.dot(others, { ...position, fill: colour }) : null,
+    behind.length > 0 ? Plot.dot(behind, { ...position, ...cross, stroke: colour }) : null,
   ];
 }
 
@@ -165,7 +169,9 @@ function tooltipOf({ x, y }: Panel, row: CurvePoint & { readonly name: string })
     `${y.label}: ${show(y, row.y)}`,
     spread,
   ];
-  return [name, title, ...values].filter(Boolean).join('\n');
+  return [name, title, row.isBehind && 'fell behind its target', ...values]
+    .filter(Boolean)
+    .join('\n');
 }
 
 /** A click on the head of a column sorts the table of points by that column. */

@@ -22,6 +22,7 @@ import {
   type Panel,
   type Section,
 } from './chart.ts';
+import { BEHIND_CAPTION } from './rate-section.ts';
 import { capitalize, describeMetric, latencySubject, showKnob, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
@@ -32,14 +33,18 @@ const VALUES_ABOVE_MIN = 10;
 /** The vertices of a percentile curve for each additional nine (90 %, 99 %, 99.9 % …). */
 const STEPS_PER_NINE = 6;
 
+function isPaced({ file }: MeasuredRun): boolean {
+  return file.points.some(({ rate }) => rate !== undefined);
+}
+
 /** Plots latency against throughput. Has no charts if the run had a target rate or only one point. */
 export function loadSection(run: MeasuredRun): Section {
-  const { rate, repeats } = run.file;
+  const { repeats } = run.file;
   const along = mainKnob(run);
   const labels = along ? `, labelled with the ${wordsOf(along.name)}` : '';
   const points =
     repeats === 1 ? `single trials${labels}` : `medians${labels}; faint dots are single repeats`;
-  const latencies = rate === undefined && run.points.length > 1 ? latenciesOf(run) : [];
+  const latencies = !isPaced(run) && run.points.length > 1 ? latenciesOf(run) : [];
   const charts = latencies.map((latency) => ({
     name: describeMetric(latency).replace(' latency', ''),
     panels: metricPanels(run, RATE, latency),
@@ -51,10 +56,13 @@ export function loadSection(run: MeasuredRun): Section {
 /** Plots the main metric against each knob, for example the rate by clients, by window and by link. */
 export function knobSection(run: MeasuredRun): Section {
   const metric = mainMetric(run);
-  const points =
+  const spread =
     run.file.repeats === 1
       ? 'Each point was measured once.'
       : 'Points are medians, and bars span the minimum and maximum of the repeats.';
+  const points = run.points.some(({ isBehind }) => isBehind)
+    ? `${spread} ${BEHIND_CAPTION}`
+    : spread;
   const rank = ({ name, isNumeric }: Knob) => (name === 'clients' ? 0 : isNumeric ? 1 : 2);
   const knobs = run.varying.toSorted((a, b) => rank(a) - rank(b));
   const charts = knobs.map((knob) => {
@@ -72,8 +80,7 @@ export function knobSection(run: MeasuredRun): Section {
  */
 function mainMetric(run: MeasuredRun): string {
   const names = metricNames(run);
-  const tails =
-    run.file.rate === undefined ? [] : ['latency_p99_us', ...latenciesOf(run).reverse()];
+  const tails = isPaced(run) ? ['latency_p99_us', ...latenciesOf(run).reverse()] : [];
   return [...tails, GAP, RATE].find((name) => names.includes(name)) ?? names[0] ?? RATE;
 }
 
@@ -93,24 +100,25 @@ function withLinearGrowth(panel: Panel): Panel {
  * for the service time, which excludes the time by which an operation started late.
  */
 export function percentileSection(run: MeasuredRun, folder: string): Section {
-  const { rate, repeats, points: planned } = run.file;
+  const { repeats, points: planned } = run.file;
+  const hasTarget = isPaced(run);
   const caption = [
     repeats > 1 ? 'Curves are medians of the repeats.' : '',
     `A curve ends at the last percentile that has at least ten ${latencySubject(planned)} above it.`,
-    rate
+    hasTarget
       ? 'Latency (solid) is measured from the scheduled start, service time (dashed) from the actual start.'
       : '',
   ].join(' ');
   const axes = {
     x: { name: 'percentile', label: 'Percentile', scale: 'percentile' },
-    y: { name: 'latency_us', label: rate ? 'Time' : 'Latency', scale: 'log' },
+    y: { name: 'latency_us', label: hasTarget ? 'Time' : 'Latency', scale: 'log' },
   } as const;
   const curvesOf = (name: string, [point]: readonly MeasuredPoint[]): Curve[] => [
     { name, style: 'solid', points: percentilesOf(folder, point, 'latency') },
     {
       name,
       style: 'dashed',
-      points: rate ? percentilesOf(folder, point, 'service', 'service time') : [],
+      points: hasTarget ? percentilesOf(folder, point, 'service', 'service time') : [],
     },
   ];
   // If only one knob varies, its curves fit into a single chart.
@@ -122,7 +130,7 @@ export function percentileSection(run: MeasuredRun, folder: string): Section {
     const panels = facetPanels({ ...run, points }, along, axes, curvesOf);
     return panels.length > 0 ? [{ name, panels, caption }] : [];
   });
-  const best = fastestPoint(run);
+  const best = fastestPoint({ ...run, points: run.points.filter(({ isBehind }) => !isBehind) });
   const first = Math.max(
     charts.findIndex(({ name }) => best && name === nameOf(best)),
     0,

@@ -4,7 +4,7 @@ import { grouped, humanise } from '../../common/text/numbers.ts';
 import { showBytes } from '../../common/text/option-values.ts';
 import type { Knob } from '../sweep/measured-run.ts';
 import type { KnobValue, Point } from '../sweep/trial.ts';
-import { knobValue } from '../sweep/trial.ts';
+import { knobValue, TARGET_RATE } from '../sweep/trial.ts';
 
 const OPERATIONS: Readonly<Record<string, string>> = {
   append: 'appends',
@@ -48,6 +48,7 @@ const KILLED: Readonly<Record<string, string>> = {
 const PHRASES: Readonly<Record<string, (value: string) => string>> = {
   workload: operationsOf,
   result: (value) => value,
+  [TARGET_RATE]: (value) => `a target of ${value}`,
   call: (value) => `${value} calls`,
   writes_per_s: (value) => `${value} writes/s`,
   commandsPerSecond: (value) => `${value} commands/s per replica`,
@@ -87,11 +88,13 @@ const COUNTED: Readonly<Record<string, string>> = {
   objects: 'object',
 };
 
-/** Formats a knob value with all its digits. Byte counts get a unit. */
+/** Formats a knob value with all its digits. Byte counts and the target rate get a unit. */
 export function showKnob(name: string, value: KnobValue | undefined): string {
   if (typeof value !== 'number') return value ?? '–';
   if (name.endsWith('Bytes')) return showBytes(value).replace(/^\d+/, '$& ').replace(/ $/, ' B');
-  return value.toLocaleString('en', { maximumFractionDigits: 9 });
+  return (
+    value.toLocaleString('en', { maximumFractionDigits: 9 }) + (name === TARGET_RATE ? '/s' : '')
+  );
 }
 
 /** Returns a phrase that can follow `with`: `2 clients`, `a window of 256`, `the direct link`. */

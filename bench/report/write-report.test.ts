@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert';
 import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { ResultsFolder } from '../sweep/results-folder.ts';
+import { select } from '../sweep/testing/select.ts';
 import type { Section } from './chart.ts';
 import { type SyntheticRun, shapes, syntheticRun } from './testing/synthetic-runs.ts';
 import { outagesOf } from './timeline-section.ts';
@@ -45,6 +46,13 @@ for (const [name, sections, ...sentences] of [
     'knobs percentiles',
     'The target rate of 900 K/s was not reached at 1 of 4 points',
     /The target of 900 K appends\/s was reached with .*; the p99 latency is /,
+  ],
+  [
+    'rates',
+    'rates knobs percentiles',
+    'The target rate was not reached at 3 of 8 points.',
+    'Highest target reached: 800 K appends/s with the direct link; the p99 latency is ',
+    /mailbox link: first fell behind at a target of 800,000\/s, and achieved at most 4\d\d K\/s/,
   ],
   [
     'failover',
@@ -89,6 +97,50 @@ report('names the point with the highest rate in the headline', async () => {
   const headline =
     /Highest rate: 1\.0\d M appends\/s with a window of 256; the median latency is 2\d\d µs/;
   assert.match(textOf(await reportOf(run)), headline);
+});
+
+report('draws both latencies against the achieved rate, and marks the missed targets', async () => {
+  const [{ charts }] = sectionsOf(await reportOf(syntheticRun(shapes.rates)));
+  const { panels } = charts[0];
+  assert.equal(
+    panels.map(({ y }) => y.name),
+    ['latency_p50_us', 'latency_p99_us'],
+  );
+  for (const { curves } of panels) {
+    const lines = curves.map(({ name, points }) => {
+      const rates = points.map(
+        ({ x, isBehind }) => `${Math.floor(Number(x) / 1e5)}${isBehind ? '×' : ''}`,
+      );
+      return `${name}: ${rates.join(' ')}`;
+    });
+    assert.equal(lines, ['direct link: 1 4 8 10×', 'mailbox link: 1 4 4× 4×']);
+  }
+});
+
+report('gives another store one line, without a link', async () => {
+  const lists = {
+    store: ['postMessage', 'tangolog'],
+    link: ['direct', 'mailbox'],
+    rate: [100, 200],
+  };
+  const { file, histograms } = syntheticRun({ workload: 'ycsb', knobs: lists, repeats: 1 });
+  const { points } = await select(
+    'ycsb',
+    ...Object.entries(lists).map(([name, list]) => `--${name}=${list}`),
+  );
+  const html = await reportOf({
+    file: { ...file, points, trials: file.trials.slice(0, 6) },
+    histograms,
+  });
+  assert.equal(sectionsOf(html)[0].charts[0].panels[0].colours, [
+    'postMessage',
+    'tangolog, direct link',
+    'tangolog, mailbox link',
+  ]);
+  assert.match(
+    textOf(html),
+    /Fixed: mix a, .*, replicas 2, units 2\. .* Properties recordcount=10000 /,
+  );
 });
 
 report('ends the percentile curve where fewer than ten values remain', async () => {
@@ -171,6 +223,17 @@ inBrowser('is drawn without console messages', async () => {
   const { stdout, stderr } = await open(await reportOf(syntheticRun(shapes.failover)));
   assert.is(stdout.match(/<g aria-label="tip"/g)?.length, 4, 'one chart of each section is drawn');
   assert.match(stdout, '>sequencer killed</text>');
+  assert.not.match(stderr, /CONSOLE/);
+});
+
+inBrowser('draws a cross for each point that fell behind', async () => {
+  const { stdout, stderr } = await open(await reportOf(syntheticRun(shapes.rates)));
+  const [section] = /<section id="rates">.*?<\/section>/s.exec(stdout) ?? [''];
+  const marks = section.match(/aria-description="fell behind".*?<\/g>/g) ?? [];
+  assert.equal(
+    marks.map((mark) => mark.match(/<path/g)?.length),
+    [1, 2, 1, 2],
+  );
   assert.not.match(stderr, /CONSOLE/);
 });
 

@@ -9,12 +9,13 @@ import { humanise } from '../../common/text/numbers.ts';
 import { listDetails, listParameters } from '../harness/result-table.ts';
 import type { Constant } from '../papers/paper-experiment.ts';
 import { type MeasuredRun, metricNames, summarizeRun } from '../sweep/measured-run.ts';
-import { csv, type ResultsFolder } from '../sweep/results-folder.ts';
+import { csv, type ResultsFolder, TARGET_COLUMN } from '../sweep/results-folder.ts';
 import type { RunFile } from '../sweep/run-file.ts';
-import { knobValue } from '../sweep/trial.ts';
+import { fixedValues, knobValue } from '../sweep/trial.ts';
 import type { Chart, Section } from './chart.ts';
 import { describeRun, factsOf, headlineOf, notesOf, titleOf, warningsOf } from './header.ts';
 import { type ExperimentResults, type PaperResults, paperSection } from './paper-section.ts';
+import { rateSection } from './rate-section.ts';
 import { knobSection, loadSection, percentileSection } from './sweep-sections.ts';
 import { timelineSection } from './timeline-section.ts';
 import { capitalize, describeMetric, showExactly, showKnob, wordsOf } from './words.ts';
@@ -28,7 +29,7 @@ export async function writeReport(
   const run = summarizeRun(file);
   const sections = [
     ...(paper ? [paperSection(run, paper)] : []),
-    ...[timelineSection, loadSection, knobSection, percentileSection].map((build) =>
+    ...[timelineSection, rateSection, loadSection, knobSection, percentileSection].map((build) =>
       build(run, folder.path),
     ),
   ].filter(({ charts }) => charts.some(({ panels }) => panels.length > 0));
@@ -101,12 +102,15 @@ function headerHtml(run: MeasuredRun, paper?: PaperResults): Html {
     factHtml('Here', paper.experiment.here),
   ];
   const command = html`<code>tangolog ${run.file.command.join(' ')}</code>`;
+  const properties = listParameters(fixedValues(run.file.points, 'properties'));
+  const propertiesFact =
+    properties !== '' && factHtml('Properties', html`<code>${properties}</code>`);
   return html`<header>
 <h1>${titleOf(run, paper)}</h1>
 <p class="headline">${headlineOf(run)}</p>
 ${listHtml('warning', warningsOf(run, paper))}
 <p>${describeRun(run, paper)}</p>
-<dl class="setup">${setups}${factHtml('Command', command)}</dl>
+<dl class="setup">${setups}${factHtml('Command', command)}${propertiesFact}</dl>
 <dl class="facts">${factsOf(run, paper).map((fact) => factHtml(...fact))}</dl>
 ${listHtml('notes', notesOf(run))}
 </header>`;
@@ -182,7 +186,7 @@ function pointsTable(run: MeasuredRun): Html {
   return section('points', 'All points', link, table(caption, buttons, rows));
 }
 
-/** Returns CSV with one column per knob and three per metric: `NAME_median`, `NAME_min` and `NAME_max`. */
+/** Returns CSV with the knobs, three columns per metric (`_median`, `_min`, `_max`), and the target. */
 function pointsCsv(run: MeasuredRun): string {
   const knobs = [...new Set(run.points.flatMap(({ point }) => Object.keys(point.knobs)))];
   const columns = metricNames(run).flatMap((name) =>
@@ -193,9 +197,16 @@ function pointsCsv(run: MeasuredRun): string {
     ...knobs.map((name) => point.knobs[name]),
     trials.length,
     ...columns.map(({ name, part }) => metrics[name]?.[part]),
+    point.rate,
   ]);
   return csv([
-    ['workload', ...knobs, 'repeats', ...columns.map(({ name, part }) => `${name}_${part}`)],
+    [
+      'workload',
+      ...knobs,
+      'repeats',
+      ...columns.map(({ name, part }) => `${name}_${part}`),
+      TARGET_COLUMN,
+    ],
     ...rows,
   ]);
 }

@@ -6,7 +6,6 @@ import { loadPeer } from './peer-packages.ts';
 import {
   batched,
   type Calls,
-  FIELDS,
   type Fields,
   type FileLocation,
   type Key,
@@ -33,7 +32,7 @@ interface Database {
 const CACHE_BYTES = 2 ** 28;
 
 export async function openLevel(
-  { path, isSynced: sync }: FileLocation,
+  { path, isSynced: sync, fieldNames = [] }: FileLocation,
   kind: Kind,
 ): Promise<Store> {
   const peer = loadPeer('classic-level') as {
@@ -43,7 +42,8 @@ export async function openLevel(
   const database = new peer.ClassicLevel(path, { multithreading: true, cacheSize: CACHE_BYTES });
   await database.open();
   const write = batched<Operation>((batch) => database.batch(batch, { sync }));
-  const awaited = (kind === 'records' ? recordCalls : pairCalls)(database, write);
+  const awaited =
+    kind === 'records' ? recordCalls(database, write, fieldNames) : pairCalls(database, write);
   return storeOf(() => database.close(), { awaited });
 }
 
@@ -59,15 +59,19 @@ function pairCalls(database: Database, write: (operation: Operation) => unknown)
 }
 
 /** Each field has its own key, because rewriting a record without a transaction would lose updates. */
-function recordCalls(database: Database, write: (operation: Operation) => unknown): Partial<Calls> {
+function recordCalls(
+  database: Database,
+  write: (operation: Operation) => unknown,
+  names: readonly string[],
+): Partial<Calls> {
   const readField = (key: Key, field: string) => database.getSync(`${key}!${field}`) ?? '';
   const setField = (key: Key, field: string, value: string) =>
     write({ type: 'put', key: `${key}!${field}`, value });
   return {
-    get: (key) => Object.fromEntries(FIELDS.map((one) => [one, readField(key, one)])),
+    get: (key) => Object.fromEntries(names.map((one) => [one, readField(key, one)])),
     async scan(gte, count) {
       const records = new Map<string, Record<string, string>>();
-      const iterator = database.iterator({ gte, limit: count * FIELDS.length });
+      const iterator = database.iterator({ gte, limit: count * names.length });
       for (const [name, value] of await iterator.all()) {
         const [key, field] = name.split('!');
         records.set(key, Object.assign(records.get(key) ?? {}, { [field]: value }));
@@ -75,7 +79,7 @@ function recordCalls(database: Database, write: (operation: Operation) => unknow
       return [...records];
     },
     put: (key, fields) =>
-      Promise.all(FIELDS.map((field) => setField(key, field, (fields as Fields)[field]))),
+      Promise.all(names.map((field) => setField(key, field, (fields as Fields)[field]))),
     setField,
   };
 }

@@ -3,7 +3,6 @@ import { loadPeer } from './peer-packages.ts';
 import {
   batched,
   type Calls,
-  FIELDS,
   type Fields,
   type FileLocation,
   type Kind,
@@ -38,7 +37,10 @@ const BUSY_MS_MAX = 60_000;
 /** The size of the memory map. The unused part occupies only address space. */
 const MAP_BYTES = 2 ** 33;
 
-export function openSqlite({ path, isSynced, distribution }: FileLocation, kind: Kind): Store {
+export function openSqlite(
+  { path, isSynced, distribution, fieldNames = [] }: FileLocation,
+  kind: Kind,
+): Store {
   const database = new (loadPeer('better-sqlite3') as Sqlite)(path, { timeout: BUSY_MS_MAX });
   database.pragma('journal_mode = WAL');
   // With NORMAL, a commit does not wait for a sync. OFF would let a power failure corrupt the database.
@@ -48,25 +50,29 @@ export function openSqlite({ path, isSynced, distribution }: FileLocation, kind:
   const { immediate: transact } = database.transaction((body: () => void) => body());
   const calls =
     kind === 'records'
-      ? recordCalls(database, transact)
+      ? recordCalls(database, transact, fieldNames)
       : { blocking: pairCalls(database, distribution) };
   return storeOf(() => database.close(), { ...calls, transact });
 }
 
 /** Each field is a column. Concurrent async writes share one transaction. */
-function recordCalls(database: Database, transact: (body: () => void) => void): StoreParts {
-  const columns = FIELDS.map((field) => `${field} TEXT`);
+function recordCalls(
+  database: Database,
+  transact: (body: () => void) => void,
+  names: readonly string[],
+): StoreParts {
+  const columns = names.map((field) => `${field} TEXT`);
   database.exec(`CREATE TABLE IF NOT EXISTS records (key TEXT PRIMARY KEY, ${columns})`);
-  const read = database.prepare(`SELECT ${FIELDS} FROM records WHERE key = ?`);
+  const read = database.prepare(`SELECT ${names} FROM records WHERE key = ?`);
   const scan = database.prepare('SELECT * FROM records WHERE key >= ? ORDER BY key LIMIT ?');
-  const parameters = FIELDS.map((field) => `@${field}`);
+  const parameters = names.map((field) => `@${field}`);
   const insert = database.prepare(`INSERT INTO records VALUES (?, ${parameters})`);
   const updateOf = (field: string) => `UPDATE records SET ${field} = ? WHERE key = ?`;
-  const updates = FIELDS.map((field) => database.prepare(updateOf(field)));
+  const updates = names.map((field) => database.prepare(updateOf(field)));
   const commit = batched<() => unknown>((all) => transact(() => all.map((run) => run())));
   const writesBy = (write: (run: () => unknown) => unknown): Partial<Calls> => ({
     put: (key, fields) => write(() => insert.run(key, fields)),
-    setField: (key, field, value) => write(() => updates[FIELDS.indexOf(field)].run(value, key)),
+    setField: (key, field, value) => write(() => updates[names.indexOf(field)].run(value, key)),
   });
   return {
     reads: {

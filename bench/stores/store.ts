@@ -31,8 +31,6 @@ export const LEDGER_ENTRY_BYTES = 4096;
 /** The number of entries after which a client starts a new ledger. */
 export const LEDGER_ENTRIES = 5000;
 
-export const FIELDS = Array.from({ length: 10 }, (_, index) => `field${index}`);
-
 export type Fields = Readonly<Record<string, string>>;
 export type KeyedRecord = readonly [key: string, fields: Fields];
 export type Key = number | string;
@@ -96,6 +94,8 @@ export interface FileLocation {
   readonly isSynced: boolean;
   /** With `strings`, the keys of an object are strings instead of integers. */
   readonly distribution?: Distribution;
+  /** The names of the fields, which the kind `records` needs. */
+  readonly fieldNames?: readonly string[];
 }
 
 export interface ThreadLocation {

@@ -2,7 +2,7 @@
 
 import { spreadOf } from '../harness/measure.ts';
 import type { RunFile, RunTrial } from './run-file.ts';
-import { type KnobValue, knobValue, type Point, varyingKnobs } from './trial.ts';
+import { type KnobValue, knobValue, type Point, REACHED_SHARE, varyingKnobs } from './trial.ts';
 
 export interface MeasuredPoints {
   readonly points: readonly MeasuredPoint[];
@@ -20,6 +20,8 @@ export interface MeasuredPoint {
   readonly trials: readonly RunTrial[];
   /** The median, minimum and maximum of the repeats, by the name of the metric, such as `rate_per_s`. */
   readonly metrics: Readonly<Record<string, ReturnType<typeof spreadOf>>>;
+  /** True if the point has a target rate, and its median rate did not reach it. */
+  readonly isBehind?: boolean;
 }
 
 export interface Knob {
@@ -43,7 +45,9 @@ export function measurePoints(file: RunFile): MeasuredPoint[] {
       const values = trials.map(({ figures }) => figures[name]).filter(Number.isFinite);
       if (values.length > 0) metrics[name] = spreadOf(values);
     }
-    return { point, trials, metrics };
+    const { rate } = point;
+    const isBehind = rate !== undefined && metrics.rate_per_s?.median < REACHED_SHARE * rate;
+    return { point, trials, metrics, isBehind };
   });
 }
 

@@ -18,6 +18,8 @@ import { makeFolder } from '../../runtime/store/disk-folder.ts';
 import type { RunFile, RunTrial } from './run-file.ts';
 import type { PlannedTrial } from './trial-runner.ts';
 
+/** The CSV column of `Point.rate`. It is empty at full speed. */
+export const TARGET_COLUMN = 'target_rate_per_s';
 const HISTOGRAMS = 'histograms';
 /** The rows of an .hgrm file for each halving of the distance to 100 %, as in the HdrHistogram tools. */
 const TICKS_PER_HALF_DISTANCE = 5;
@@ -89,7 +91,15 @@ function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): str
   const columns = knobs.map((name) =>
     name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
   );
-  const heads = ['workload', ...columns, 'point', 'repeat', ...metrics, 'other_load'];
+  const heads = [
+    'workload',
+    ...columns,
+    'point',
+    'repeat',
+    ...metrics,
+    TARGET_COLUMN,
+    'other_load',
+  ];
   return csv([
     heads,
     ...trials.map(({ point, repeat, figures, otherLoad }) => [
@@ -98,6 +108,7 @@ function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): str
       point,
       repeat,
       ...metrics.map((name) => figures[name]),
+      points[point].rate,
       otherLoad,
     ]),
   ]);

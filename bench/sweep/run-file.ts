@@ -23,7 +23,7 @@ export interface RunFile {
   readonly seconds: number;
   /** Trials per point. */
   readonly repeats: number;
-  /** The target rate. See `Trial.rate`. */
+  /** The target rate, if all points have the same. Files of earlier releases have no `Point.rate`. */
   readonly rate?: number;
   readonly points: readonly Point[];
   /** The trials in the order in which they ran. After an interrupt, there are fewer than planned. */

@@ -6,9 +6,12 @@ import * as assert from 'uvu/assert';
 import { UsageError } from '../../common/text/option-values.ts';
 import { thrownBy } from '../../shared-memory/testing/fixtures.ts';
 import { syntheticRun } from '../report/testing/synthetic-runs.ts';
+import { workloads as builtIns } from '../workloads/workloads.ts';
+import { combineKnobs, POINTS_MAX } from './combine-knobs.ts';
 import { mergeNotes } from './measured-run.ts';
-import { combineKnobs, POINTS_MAX, parseKnob, sweepCommand } from './sweep-command.ts';
+import { parseKnob, sweepCommand } from './sweep-command.ts';
 import { formatSweepPlan, withItemProgress } from './sweep-output.ts';
+import { select } from './testing/select.ts';
 import { workloads } from './testing/tiny-workloads.ts';
 import { labelOf, varyingKnobs } from './trial.ts';
 import { orderTrials } from './trial-runner.ts';
@@ -42,6 +45,8 @@ for (const [args, message] of [
   ['--seconds 0', '--seconds must be a number from 0.01 to 3600: --seconds=0'],
   ['--repeat x', '--repeat must be an integer from 1 to 1000: --repeat=x'],
   ['--rate -5', '--rate must be a number from 1 to 1000000000: --rate=-5'],
+  ['--rate 5,0', '--rate must be a number from 1 to 1000000000: --rate=0'],
+  ['--rate 5,', '--rate must be a value or a comma-separated list: --rate=5,'],
   ['--json x', 'a sweep does not accept --json: use --out, which writes run.json'],
   ['--out /', '--out must be a new or an empty folder: --out=/'],
 ] as const) {
@@ -54,12 +59,26 @@ for (const [args, message] of [
   });
 }
 
-command('rejects --rate before anything runs if the workload cannot be paced', async () => {
-  const parts = ['startup', '--rate', '10'];
-  const bench = await sweepCommand(parts, () => {});
-  const error = await bench?.parseAsync(parts, { from: 'user' }).catch((thrown) => thrown);
-  assert.instance(error, UsageError);
-  assert.is(error.message, 'startup always runs at full speed: remove --rate');
+command('makes a point of each target rate, for every workload', async () => {
+  for (const { name } of builtIns) {
+    const { points } = await select(name, '--rate', '100, 2.5,100');
+    assert.equal(
+      points.map(({ rate }) => rate),
+      [100, 2.5],
+      name,
+    );
+    assert.equal(points[0].knobs, points[1].knobs);
+  }
+});
+
+command('lets a workload reject one of the target rates', () => {
+  const check = (_point: unknown, rate = 0): void => {
+    if (rate > 10) throw new UsageError(`too fast: rate=${rate}`);
+  };
+  assert.equal(combineKnobs({ name: 'slow', check }, { rate: [10, 20] }), {
+    points: [{ workload: 'slow', knobs: {}, rate: 10 }],
+    leftOut: ['too fast: rate=20'],
+  });
 });
 
 command('lists the knobs with their defaults and ranges', async () => {
@@ -103,6 +122,8 @@ for (const args of [
   ['append'],
   ['--out', 'x', 'read'],
   ['--', 'append'],
+  ['ycsb', '-P', 'file', '--quick'],
+  ['-Pfile', 'ycsb'],
   ['--quick', '--', 'T5'],
   ['T5'],
   ['t5', '--quick'],

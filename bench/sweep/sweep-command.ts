@@ -16,11 +16,14 @@ import {
 } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
 import type { KnobDefinition, Workload } from '../workloads/workloads.ts';
+import { combineKnobs } from './combine-knobs.ts';
 import { loadWorkloads, moduleUrlOf } from './load-workloads.ts';
+import { addPropertyOptions, readProperties } from './property-options.ts';
 import type { SweepContext } from './sweep.ts';
 import {
   type CommonFlags,
   DEFAULT_TRIALS,
+  type KnobLists,
   type KnobValue,
   type Point,
   QUICK_TRIALS,
@@ -121,13 +124,11 @@ function splitArguments(args: readonly string[]): { name?: string; flags: readon
     }
     const [flag, value] = args[at].split('=', 2);
     flags.push(flag);
-    if (value === undefined && !SWITCHES.has(flag)) at++;
+    // A short option may be joined to its value, as in `-Pworkloada`.
+    const hasValue = value !== undefined || /^-[^-]./.test(flag);
+    if (!hasValue && !SWITCHES.has(flag)) at++;
   }
   return names.length === 0 ? { flags } : { name: names[0], flags };
-}
-
-interface WorkloadFlags extends CommonFlags {
-  readonly rate?: number;
 }
 
 function workloadCommand(
@@ -144,18 +145,18 @@ function workloadCommand(
     .usage(`${name} [options]`)
     .argument('<workload>', 'the workload to measure');
   addKnobs(command, knobs);
+  if (workload.applyProperties) addPropertyOptions(command);
   addCommonOptions(command)
     .option(
-      '--rate <n>',
+      '--rate <list>',
       'target operations per second of all clients together (default: full speed)',
-      numberOption('--rate', RATE),
+      (text) => parseList('--rate', text, numberOption('--rate', RATE)),
     )
     .addOption(new Option('--json <file>').argParser(rejectJson).hideHelp());
-  return command.action(async (_name: string, flags: WorkloadFlags & KnobLists) => {
-    const lists = Object.fromEntries(knobs.map((knob) => [knob.name, flags[knob.name]]));
-    const { points, leftOut } = combineKnobs(workload, lists, flags.rate);
-    for (const reason of leftOut) console.error(`Left out: ${reason}`);
-    const { rate, seed, out } = flags;
+  return command.action(async (_name: string, flags: CommonFlags) => {
+    const { points, remarks } = await selectPoints(workload, command);
+    for (const remark of remarks) console.error(remark);
+    const { seed, out } = flags;
     const defaults = flags.quick ? QUICK_TRIALS : DEFAULT_TRIALS;
     const { ResultsFolder } = await import('./results-folder.ts');
     const folder = out === undefined ? undefined : await ResultsFolder.create(out);
@@ -164,13 +165,34 @@ function workloadCommand(
       points,
       seconds: flags.seconds ?? defaults.seconds,
       repeats: flags.repeat ?? defaults.repeats,
-      rate,
+      loadingMs: workload.loadingMs,
       seed,
       folder,
       command: ['bench', ...args],
     };
     onExit((await runSweep(sweep, context)).exitCode);
   });
+}
+
+/** Returns the points that the parsed command line selects, and remarks on the parts that are unused. */
+export async function selectPoints(
+  workload: Workload,
+  command: Command,
+): Promise<{ points: readonly Point[]; remarks: readonly string[] }> {
+  const flags: KnobLists = command.opts();
+  const listsOf = (names: string[]) => Object.fromEntries(names.map((name) => [name, flags[name]]));
+  const knobs = workload.knobs.map(({ name }) => name);
+  const explicit = listsOf(
+    [...knobs, 'rate'].filter((name) => command.getOptionValueSource(name) === 'cli'),
+  );
+  const given = workload.applyProperties && (await readProperties(command.opts()));
+  const applied = given && workload.applyProperties?.(given, explicit);
+  const lists = { ...listsOf(knobs), ...applied?.lists, ...explicit };
+  const { points, leftOut } = combineKnobs(workload, lists, applied?.properties);
+  const remarks = leftOut.map((reason) => `Left out: ${reason}`);
+  const unused = applied?.unused.join(', ');
+  if (unused) remarks.unshift(`These properties have no effect: ${unused}`);
+  return { points, remarks };
 }
 
 function rejectJson(): never {
@@ -212,9 +234,6 @@ function addCommonOptions(command: Command): Command {
     .option('--quick', 'a smoke test with one very short trial per point');
 }
 
-/** The distinct values of each knob in the order given, by knob name. */
-type KnobLists = Readonly<Record<string, readonly KnobValue[]>>;
-
 /** Adds an option for each knob, which accepts a list: `--clients 1,2,4`, `--entry-bytes 64,4KiB`. */
 function addKnobs(command: Command, knobs: readonly KnobDefinition[]): void {
   for (const knob of knobs) {
@@ -232,7 +251,10 @@ function addKnobs(command: Command, knobs: readonly KnobDefinition[]): void {
 /** Parses a list of values. Throws a UsageError that states the allowed values. */
 export function parseKnob(knob: KnobDefinition, text: string): readonly KnobValue[] {
   const flag = flagOf(knob.name);
-  const parse = parserOf(knob, flag);
+  return parseList(flag, text, parserOf(knob, flag));
+}
+
+function parseList<T>(flag: string, text: string, parse: (text: string) => T): T[] {
   const values = text.split(',').map((part) => {
     if (part.trim() === '') {
       throw new UsageError(`${flag} must be a value or a comma-separated list: ${flag}=${text}`);
@@ -257,46 +279,4 @@ function rangeOf(knob: KnobDefinition): string {
 
 function show({ isBytes }: KnobDefinition, value: KnobValue): string {
   return isBytes && typeof value === 'number' ? showBytes(value) : String(value);
-}
-
-/** The limit catches mistakes: with the default trials, this many points run for more than half a day. */
-export const POINTS_MAX = 10_000;
-
-interface Combinations {
-  /** Never empty. The last knob varies fastest. */
-  readonly points: readonly Point[];
-  /** The distinct error messages of the combinations that were omitted as invalid. */
-  readonly leftOut: readonly string[];
-}
-
-/** Throws a UsageError if there are too many combinations or no valid one. */
-export function combineKnobs(
-  workload: Pick<Workload, 'name' | 'check'>,
-  lists: KnobLists,
-  rate?: number,
-): Combinations {
-  const count = Object.values(lists).reduce((product, { length }) => product * length, 1);
-  if (count > POINTS_MAX) {
-    throw new UsageError(
-      `a sweep has at most ${POINTS_MAX} points: points=${count}; list fewer values`,
-    );
-  }
-  let all: Point['knobs'][] = [{}];
-  for (const [name, values] of Object.entries(lists)) {
-    all = all.flatMap((knobs) => values.map((value) => ({ ...knobs, [name]: value })));
-  }
-  const points: Point[] = [];
-  const leftOut = new Set<string>();
-  for (const knobs of all) {
-    const point = { workload: workload.name, knobs };
-    try {
-      workload.check(point, rate);
-      points.push(point);
-    } catch (error) {
-      if (!(error instanceof UsageError)) throw error;
-      leftOut.add(error.message);
-    }
-  }
-  if (points.length === 0) throw new UsageError([...leftOut][0]);
-  return { points, leftOut: [...leftOut] };
 }

@@ -5,21 +5,20 @@ import { count, percent } from '../../common/text/numbers.ts';
 import { Progress, type ProgressStream } from '../../common/text/progress.ts';
 import { textTable } from '../../common/text/table.ts';
 import { listParameters } from '../harness/result-table.ts';
-import { metricName, showMetric } from '../report/words.ts';
+import { listWords, metricName, showMetric } from '../report/words.ts';
 import { SHARE_MIN } from '../run/other-load.ts';
 import { isCoreToCore } from './core-to-core.ts';
 import { measurePoints, mergeNotes } from './measured-run.ts';
 import { namesOf } from './results-folder.ts';
 import type { RunFile } from './run-file.ts';
-import { knobValue, varyingKnobs } from './trial.ts';
+import { fixedValues, knobValue, targetRates, varyingKnobs } from './trial.ts';
 
-/** Describes the machine, the size of the sweep, and the knobs that all points share. */
+/** Describes the machine, the size of the sweep, and the knobs and properties that all points share. */
 export function formatSweepPlan(run: RunFile, seed: number): string {
-  const { points, repeats, seconds, rate, coreToCoreNs, machine } = run;
+  const { points, repeats, seconds, coreToCoreNs, machine } = run;
   const workloads = [...new Set(points.map(({ workload }) => workload))].join(', ');
-  const varying = varyingKnobs(points);
-  const fixed = Object.entries(points[0].knobs).filter(([name]) => !varying.includes(name));
-  const load = rate === undefined ? 'at full speed' : `at ${rate} operations/s`;
+  const rates = listWords(targetRates(points).map(String));
+  const load = rates === '' ? 'at full speed' : `at ${rates} operations/s`;
   const trials = points.length * repeats;
   const lines = [
     describeMachine(machine),
@@ -34,7 +33,10 @@ export function formatSweepPlan(run: RunFile, seed: number): string {
   if (clients > machine.cores) {
     lines.push(`Up to ${clients} clients compete for ${count(machine.cores, 'core')}.`);
   }
-  if (fixed.length > 0) lines.push(listParameters(Object.fromEntries(fixed)));
+  const knobs = listParameters(fixedValues(points, 'knobs'));
+  if (knobs !== '') lines.push(knobs);
+  const properties = listParameters(fixedValues(points, 'properties'));
+  if (properties !== '') lines.push(`Properties: ${properties}`);
   return lines.join('\n');
 }
 

@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
+import Papa from 'papaparse';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
@@ -11,6 +12,7 @@ import { ResultsFolder } from './results-folder.ts';
 import type { RunFile } from './run-file.ts';
 import { runSweep, type Sweep, type SweepContext } from './sweep.ts';
 import { formatSweepResults } from './sweep-output.ts';
+import { select } from './testing/select.ts';
 import { PIDS_FILE } from './testing/tiny-workloads.ts';
 import type { KnobValue } from './trial.ts';
 
@@ -82,14 +84,17 @@ sweeps('writes every trial to the folder, and prints the medians of all points',
     'timeline.csv',
   ]);
   const [heads, ...rows] = readFileSync(join(out, 'results.csv'), 'utf8').split('\r\n');
-  assert.is(heads, 'workload,units,fate,point,repeat,rate_per_s,latency_p50_us,other_load');
+  assert.is(
+    heads,
+    'workload,units,fate,point,repeat,rate_per_s,latency_p50_us,target_rate_per_s,other_load',
+  );
   const shares = rows.sort().map((row) => row.replace(/[\d.]+$/, 'share'));
   assert.equal(shares, [
     '',
-    'tiny,2,well,0,1,2001,2,share',
-    'tiny,2,well,0,2,2002,2,share',
-    'tiny,4,well,1,1,4001,4,share',
-    'tiny,4,well,1,2,4002,4,share',
+    'tiny,2,well,0,1,2001,2,,share',
+    'tiny,2,well,0,2,2002,2,,share',
+    'tiny,4,well,1,1,4001,4,,share',
+    'tiny,4,well,1,2,4002,4,,share',
   ]);
   assert.match(readFileSync(join(out, 'timeline.csv'), 'utf8'), /,10,3,"a ""unit"", killed"\r\n/);
   assert.is(found.coreToCoreNs, 50);
@@ -99,6 +104,43 @@ sweeps('writes every trial to the folder, and prints the medians of all points',
     // The values are in microseconds.
     const lowest = point === 0 ? / 2\.000 0\.0000/ : / 4\.\d+ 0\.0000/;
     assert.match(readFileSync(join(out, histogramFiles.latency), 'utf8'), lowest);
+  }
+});
+
+sweeps('records a single target rate for the whole run too', async () => {
+  const plan = sweepOf([{ units: 2, fate: 'well' }]);
+  const { run: found } = await run({ ...plan, points: [{ ...plan.points[0], rate: 50 }] });
+  assert.is(found.rate, 50);
+});
+
+sweeps('runs YCSB on both links at each target rate, and records its properties', async () => {
+  const args =
+    '-p recordcount=50 -p fieldcount=3 --mix a --link direct,mailbox --rate 100,1000000000';
+  const { points } = await select('ycsb', ...args.split(' '), '--warm-up-ms', '10');
+  const workloads = new URL(`../workloads/workloads${extname(import.meta.url)}`, import.meta.url);
+  const { code, text, progress, run: found } = await run({ ...sweepOf([]), points }, { workloads });
+  assert.is(code, 0, progress);
+  assert.match(
+    text,
+    /^Properties: recordcount=50 fieldcount=3 fieldlength=100 readproportion=0.5 /m,
+  );
+  assert.match(text, /^link +target_rate +rate /m);
+  assert.equal(found.points, points);
+  assert.is(found.rate, undefined);
+  const { data } = Papa.parse<Record<string, string>>(
+    readFileSync(join(out, 'results.csv'), 'utf8').trim(),
+    { header: true },
+  );
+  assert.equal(data.map((row) => `${row.link} ${row.target_rate_per_s}`).sort(), [
+    'direct 100',
+    'direct 1000000000',
+    'mailbox 100',
+    'mailbox 1000000000',
+  ]);
+  // The schedule of the low rate has 10 calls, or 11 after a rounding error.
+  for (const { point, figures, notes } of found.trials) {
+    if (points[point].rate === 100) assert.ok(figures.count <= 11, `count=${figures.count}`);
+    else assert.match(notes.join(), 'The target was 1,000,000,000 operations per second');
   }
 });
 

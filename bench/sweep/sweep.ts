@@ -15,7 +15,7 @@ import { measureCoreToCore } from './core-to-core.ts';
 import type { ResultsFolder } from './results-folder.ts';
 import { RUN_FORMAT, type RunFile, type RunTrial } from './run-file.ts';
 import { formatSweepPlan, formatSweepResults, withItemProgress } from './sweep-output.ts';
-import { labelOf, varyingKnobs } from './trial.ts';
+import { labelOf, type Point, targetRates, varyingKnobs } from './trial.ts';
 import { orderTrials, type PlannedTrial, runTrial, type TrialOutcome } from './trial-runner.ts';
 
 const EXIT_FAILED = 1;
@@ -28,7 +28,8 @@ const SEED_END = 2 ** 32;
 const DEFAULT_COLUMNS = 120;
 
 export interface Sweep extends Pick<RunFile, 'command' | 'seconds' | 'repeats' | 'points'> {
-  readonly rate?: number | undefined;
+  /** See `Workload.loadingMs`. */
+  readonly loadingMs?: ((point: Point) => number) | undefined;
   /** The folder for all results. Without it, the results are only printed. */
   readonly folder?: ResultsFolder | undefined;
   /** The seed for the order of the trials. */
@@ -58,7 +59,7 @@ export async function runSweep(
   context: SweepContext = {},
 ): Promise<{ exitCode: number; run: RunFile }> {
   const { print = console.log, progress = process.stderr, workloads, deadlineMs } = context;
-  const { points, seconds, rate, folder, seed = Math.floor(Math.random() * SEED_END) } = sweep;
+  const { points, seconds, folder, seed = Math.floor(Math.random() * SEED_END) } = sweep;
   // Record a command line that reproduces the order of the trials.
   const command = [...sweep.command, ...(sweep.seed === undefined ? ['--seed', `${seed}`] : [])];
   const varying = varyingKnobs(points);
@@ -72,13 +73,15 @@ export async function runSweep(
     const order = orderTrials(points.length, sweep.repeats, seed);
     for (const { item, erase } of withItemProgress(order, 'trial', label, progress)) {
       const startedAt = new Date().toISOString();
+      const { rate } = points[item.point];
       const trial = {
         point: points[item.point],
         repeat: item.repeat,
         seconds,
         ...(rate && { rate }),
       };
-      const outcome = await runTrial(trial, { stop, workloads, deadlineMs });
+      const loadingMs = sweep.loadingMs?.(trial.point);
+      const outcome = await runTrial(trial, { stop, workloads, deadlineMs, loadingMs });
       if (outcome === 'interrupted') break;
       if ('failure' in outcome) {
         exitCode = EXIT_FAILED;
@@ -103,10 +106,11 @@ export async function runSweep(
 
 /** Describes the machine, the versions and the plan. The caller appends the trials as they finish. */
 export async function beginRun(
-  { command, paper, seconds, repeats, rate, points }: Sweep,
+  { command, paper, seconds, repeats, points }: Sweep,
   { measureCoreToCoreNs = measureCoreToCore }: SweepContext,
 ): Promise<RunFile & { readonly trials: RunTrial[] }> {
   const { version } = createRequire(import.meta.url)('tangolog/package.json');
+  const rates = targetRates(points);
   return {
     format: RUN_FORMAT,
     command,
@@ -117,7 +121,7 @@ export async function beginRun(
     ...(paper && { paper: paper.experiment.name }),
     seconds,
     repeats,
-    ...(rate && { rate }),
+    ...(rates.length === 1 && { rate: rates[0] }),
     points,
     trials: [],
   };

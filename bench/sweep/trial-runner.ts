@@ -45,11 +45,15 @@ export interface TrialOptions {
   readonly workloads?: URL | undefined;
   /** How long the trial may run before it is killed. Defaults to two minutes plus ten times its duration. */
   readonly deadlineMs?: number | undefined;
+  /** Extends the default deadline. */
+  readonly loadingMs?: number | undefined;
 }
 
 /** Runs a trial. Resolves after its process has exited, and its children have exited or been killed. */
 export async function runTrial(trial: Trial, options: TrialOptions): Promise<TrialOutcome> {
-  const { stop, deadlineMs = PREPARATION_MS_MAX + SLOWDOWN_MAX * trial.seconds * 1000 } = options;
+  const { stop, loadingMs = 0 } = options;
+  const { deadlineMs = PREPARATION_MS_MAX + loadingMs + SLOWDOWN_MAX * trial.seconds * 1000 } =
+    options;
   if (stop.aborted) return 'interrupted';
   using scratch = new ScratchFolders();
   const others = new OtherLoad();

@@ -1,19 +1,31 @@
 /**
- * The basic types of a sweep. Every combination of knob values is a point. Each point is measured in
- * several trials, and each trial runs in a new process:
+ * The basic types of a sweep. Every combination of knob values and target rates is a point. Each point is
+ * measured in several trials, and each trial runs in a new process:
  *
  *   --clients 1,2 --window 1,16 --repeat 3   ──▶   4 points   ──▶   12 trials, in random order
  */
 
 /** The value of a knob, as in `--clients 2` or `--link direct`. */
 export type KnobValue = number | string;
+export type Values = Readonly<Record<string, KnobValue>>;
+/** The distinct values of each knob in the order given, by knob name. `rate` lists the target rates. */
+export type KnobLists = Readonly<Record<string, readonly KnobValue[]>>;
 
 export interface Point {
   /** The name of a workload in workloads.ts, such as `append`. */
   readonly workload: string;
-  /** The value of every knob, by camel-case name (`entryBytes`), in the order of `Workload.knobs`. */
-  readonly knobs: Readonly<Record<string, KnobValue>>;
+  /** The knobs that apply, by camel-case name (`entryBytes`), in the order of `Workload.knobs`. */
+  readonly knobs: Values;
+  /** The target rate of the point's trials. See `Trial.rate`. */
+  readonly rate?: number;
+  /** The effective properties, if the workload takes `-P` and `-p`. */
+  readonly properties?: Values;
 }
+
+/** Tables and charts show `Point.rate` as a knob of this name. No real knob has an underscore. */
+export const TARGET_RATE = 'target_rate';
+/** A target rate counts as reached if the measured rate is at least this fraction of it. */
+export const REACHED_SHARE = 0.99;
 
 export interface Trial {
   readonly point: Point;
@@ -54,22 +66,46 @@ export interface TrialResult {
   readonly notes: readonly string[];
 }
 
-/** Returns the names of the knobs that differ between the points, in their order. */
+/**
+ * Returns the names of the knobs that differ between the points, in their order. Within one workload, a knob
+ * does not differ merely because it does not apply to some points.
+ */
 export function varyingKnobs(points: readonly Point[]): string[] {
   const names = new Set(points.flatMap(({ knobs }) => Object.keys(knobs)));
-  return [...names].filter((name) => new Set(points.map(({ knobs }) => knobs[name])).size > 1);
+  const isMixed = points.some(({ workload }) => workload !== points[0].workload);
+  return [...names, TARGET_RATE].filter((name) => {
+    const values = new Set(points.map((point) => knobValue(point, name)));
+    if (!isMixed) values.delete(undefined);
+    return values.size > 1;
+  });
+}
+
+/** Returns the knobs or the properties that have the same value in all points that have them. */
+export function fixedValues(points: readonly Point[], part: 'knobs' | 'properties'): Values {
+  const own = points.filter(({ workload }) => workload === points[0].workload);
+  const all: Values = Object.assign({}, ...own.map((point) => point[part]));
+  const fixed = Object.entries(all).filter(([name, value]) =>
+    points.every((point) => (point[part]?.[name] ?? value) === value),
+  );
+  return Object.fromEntries(fixed);
+}
+
+/** Returns the distinct target rates of the points, lowest first. There are none at full speed. */
+export function targetRates(points: readonly Point[]): number[] {
+  return [...new Set(points.flatMap(({ rate }) => rate ?? []))].sort((a, b) => a - b);
 }
 
 /** Returns a label that distinguishes a point within its sweep, such as `clients=1 window=16`. */
-export function labelOf({ workload, knobs }: Point, varying: readonly string[]): string {
+export function labelOf(point: Point, varying: readonly string[]): string {
   const assignments = varying
-    .filter((name) => name in knobs)
-    .map((name) => `${name}=${knobs[name]}`);
-  return assignments.length === 0 ? workload : assignments.join(' ');
+    .filter((name) => knobValue(point, name) !== undefined)
+    .map((name) => `${name}=${knobValue(point, name)}`);
+  return assignments.length === 0 ? point.workload : assignments.join(' ');
 }
 
 /** Returns a knob's value. `workload` counts as a knob, because a paper's experiment may mix workloads. */
-export function knobValue({ workload, knobs }: Point, name: string): KnobValue | undefined {
+export function knobValue({ workload, knobs, rate }: Point, name: string): KnobValue | undefined {
+  if (name === TARGET_RATE) return rate;
   return name === 'workload' ? workload : knobs[name];
 }
 

@@ -72,7 +72,8 @@ export class ClientGroup {
       }
       if (warmUpMs > COLD_MS_MAX) await this.#run(() => ({ ms: warmUpMs - COLD_MS_MAX, window }));
     }
-    if (this.#trial.rate) await this.#run((index) => this.#requestOf(index, SETTLE_MS));
+    if (this.#trial.rate && warmUpMs !== 0)
+      await this.#run((index) => this.#requestOf(index, SETTLE_MS));
     if (!extraClientRate) return;
     this.#extra = await this.#start(clients);
     // The other clients run too. Otherwise, they would begin the measurement with all of the extra client's

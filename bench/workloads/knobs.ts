@@ -38,6 +38,9 @@ const STANDARD: Readonly<Record<string, Knob>> = {
   durability: choice('where the data is when a write completes', ['memory', 'disk', 'later']),
 } satisfies Record<keyof StandardKnobs, Knob>;
 
+/** The knobs that choose the layout of a log and its link, with their defaults. */
+export const LOG_KNOBS = { replicas: 2, units: 2, link: 'direct' } as const;
+
 export const entryBytes = { ...range('payload size of an entry', 64, 1, MIB), isBytes: true };
 export const entries = range('entries in the log before the load starts', 100_000, 1, 10_000_000);
 export const keys = range('number of keys', 10_000, 1, 10_000_000);
@@ -58,7 +61,7 @@ export function knobsOf({ knobs, standardKnobs = true }: WorkloadDefinition): Kn
   });
 }
 
-/** Throws a UsageError for the first knob that is missing, unknown or out of range. */
+/** Throws a UsageError for the first knob that is unknown or out of range. */
 export function checkKnobs(point: Point, definitions: readonly KnobDefinition[]): void {
   for (const definition of definitions) checkValue(definition, point.knobs[definition.name]);
   for (const name of Object.keys(point.knobs)) {

@@ -56,10 +56,10 @@ export async function runLoad(
   const { callSync, call } = client;
   const blocks = isBlocking(client, plan.window);
   if (blocks && callSync !== undefined) {
-    if (plan.calls !== undefined) return runCounted(callSync, plan.endMs, plan.calls, load);
-    return plan.pace === undefined
+    if (plan.pace !== undefined) return runBlockingPaced(callSync, plan, plan.pace, load);
+    return plan.calls === undefined
       ? runBlockingUnpaced(callSync, plan, load)
-      : runBlockingPaced(callSync, plan, plan.pace, load);
+      : runCounted(callSync, plan.endMs, plan.calls, load);
   }
   if (call === undefined)
     throw new Error(

@@ -6,11 +6,10 @@ import { type AppendTask, CALLBACK_BATCH } from './clients/append-client.ts';
 import type { FillTask } from './clients/fill-client.ts';
 import { PLAYED_BY, type PlaybackTask } from './clients/playback-client.ts';
 import type { ReadTask } from './clients/read-client.ts';
-import { choice, entries, entryBytes, range } from './knobs.ts';
+import { choice, entries, entryBytes, LOG_KNOBS, range } from './knobs.ts';
 import { logBytesFor } from './trial-log.ts';
 import { builtIn, checkAtLeast } from './workload.ts';
 
-const LOG_KNOBS = { replicas: 2, units: 2, link: 'direct' } as const;
 /** A `holeFillMs` so long that the housekeeper leaves all holes to the clients. */
 const NO_FILLING_MS = 3_600_000;
 /** More than an entry needs in a storage unit besides its payload, so that a batch surely fits. */

@@ -91,6 +91,12 @@ for (const [fresh, operation] of [
   });
 }
 
+workload('makes only the scheduled calls of a new thread at a target rate', async () => {
+  const { figures, seconds } = await runTiny(startup, { fresh: 'thread' }, { rate: 100 });
+  assert.ok(figures.count <= 100 * seconds + 1, `count=${figures.count}`);
+  assert.ok(figures.service_max_us > 0);
+});
+
 for (const entry of someOf(ENTRIES, 1)) {
   workload(`plays entries of a ${entry}, in an old view and in new ones`, async () => {
     for (const view of ['old', 'new']) {

@@ -5,14 +5,12 @@ import { grouped } from '../../common/text/numbers.ts';
 import type { Findings } from '../define-workload.ts';
 import { percentilesOf } from '../harness/measure.ts';
 import { operationsOf } from '../report/words.ts';
-import type { Trial, TrialResult } from '../sweep/trial.ts';
+import { REACHED_SHARE, type Trial, type TrialResult } from '../sweep/trial.ts';
 import { emptyHistogram, type LoadTotals } from './load-record.ts';
 
 const NANOSECONDS_PER_US = 1000;
 const NANOSECONDS_PER_MS = 1e6;
 const TENTH_OF_SECOND_MS = 100;
-/** A target rate counts as reached if the measured rate is at least this fraction of it. */
-const REACHED_SHARE = 0.99;
 
 /** `intervalMs` is the length of each interval of `totals.ended`. */
 export function resultOf(

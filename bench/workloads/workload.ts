@@ -2,7 +2,8 @@
 import { extname } from 'node:path';
 import { UsageError } from '../../common/text/option-values.ts';
 import type { KnobSpecs, WorkloadDefinition } from '../define-workload.ts';
-import type { KnobValue, Point, Trial, TrialResult } from '../sweep/trial.ts';
+import type { AppliedProperties, GivenProperties } from '../sweep/property-options.ts';
+import type { KnobLists, Point, Trial, TrialResult, Values } from '../sweep/trial.ts';
 import { checkKnobs, type KnobDefinition, knobsOf } from './knobs.ts';
 import { explain } from './module-calls.ts';
 import { planOf, type TrialPlan } from './trial-plan.ts';
@@ -10,7 +11,7 @@ import { planOf, type TrialPlan } from './trial-plan.ts';
 export type { KnobDefinition } from './knobs.ts';
 
 /** Knob values by name. Knobs that are not listed have their defaults. */
-export type Knobs = Readonly<Record<string, KnobValue>>;
+export type Knobs = Values;
 
 export interface Workload {
   readonly name: string;
@@ -24,15 +25,33 @@ export interface Workload {
   check(point: Point, rate?: number): void;
   /** Runs one trial, and closes everything that it started. Tests pass `warmUpMs` to shorten the warm-up. */
   run(trial: Trial, warmUpMs?: number): Promise<TrialResult>;
+  /** The additional time that a trial may need to load and verify a large data set. */
+  loadingMs?(point: Point): number;
+  /** Adds the effective properties to a point, and removes the knobs that do not apply to it. */
+  normalize?(point: Point): Point;
+  /**
+   * Present if the workload takes `-P` and `-p`. `flags` has the knobs that the command line sets, which
+   * override the properties. Throws a UsageError for a value that the workload cannot follow.
+   */
+  applyProperties?(given: GivenProperties, flags: KnobLists): AppliedProperties;
 }
 
 /** The built-in workloads may prepare millions of keys, so only the deadline of the trial limits them. */
 const BUILT_IN_TIMEOUT_MS = 1e9;
 
 /** Builds a point from the workload's default knobs and the given overrides. */
-export function pointOf({ name, knobs }: Workload, given: Knobs = {}): Point {
+export function pointOf(
+  workload: Workload,
+  given: Knobs = {},
+  rest: Pick<Point, 'rate' | 'properties'> = {},
+): Point {
+  const point = withDefaults({ ...rest, workload: workload.name, knobs: given }, workload.knobs);
+  return workload.normalize?.(point) ?? point;
+}
+
+function withDefaults(point: Point, knobs: readonly KnobDefinition[]): Point {
   const defaults = Object.fromEntries(knobs.map((knob) => [knob.name, knob.defaultValue]));
-  return { workload: name, knobs: { ...defaults, ...given } };
+  return { ...point, knobs: { ...defaults, ...point.knobs } };
 }
 
 /** `url` names the module whose default export is `definition`, or that `definition.client` names. */
@@ -42,8 +61,11 @@ export function workloadOf(
 ): Workload {
   const { name, summary = 'a custom workload' } = definition;
   const knobs = knobsOf(definition);
-  const check = (point: Point, rate?: number): TrialPlan => {
-    checkKnobs(point, knobs);
+  const check = (given: Point, rate?: number): TrialPlan => {
+    const filled = withDefaults(given, knobs);
+    checkKnobs(filled, knobs);
+    // The definition's functions get the properties together with the knobs.
+    const point = { ...filled, knobs: { ...filled.knobs, ...given.properties } };
     try {
       const reason = definition.check?.(point.knobs as never, rate);
       if (reason) throw new UsageError(reason);

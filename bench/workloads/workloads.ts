@@ -2,8 +2,9 @@
 import { failover } from './failover.ts';
 import { append, fill, playback, read } from './log-workloads.ts';
 import { namespace } from './namespace.ts';
-import { objects, processes, startup, transactions, views, ycsb } from './object-workloads.ts';
+import { objects, processes, startup, transactions, views } from './object-workloads.ts';
 import type { Workload } from './workload.ts';
+import { ycsb } from './ycsb/ycsb.ts';
 
 export type { KnobDefinition, Workload } from './workload.ts';
 

@@ -12,7 +12,7 @@ export interface StartupTask {
   readonly calls: number;
 }
 
-/** The count `first_<n>_ms` is the total time of the first n calls, for n = 1,000, 10,000 and so on. */
+/** The count `first_<n>_ms` is the time until n calls have completed, for n = 1,000, 10,000 and so on. */
 export async function client({ data, use }: ClientContext<StartupTask>): Promise<Client> {
   const { location, operation, keys, calls } = data;
   const tango = location ? undefined : use(await open());
@@ -26,7 +26,8 @@ export async function client({ data, use }: ClientContext<StartupTask>): Promise
     operation === 'set' ? keys * Math.floor((call - 1) / keys) : Math.ceil(call / keys);
   use({
     close() {
-      if (map.get(0) !== expected()) throw new Error(`key 0 is wrong: value=${map.get(0)}`);
+      if (call > 0 && map.get(0) !== expected())
+        throw new Error(`key 0 is wrong: value=${map.get(0)}`);
     },
   });
   const callSync = (): void => {

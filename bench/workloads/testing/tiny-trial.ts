@@ -3,14 +3,14 @@
 import * as assert from 'uvu/assert';
 import { UsageError } from '../../../common/text/option-values.ts';
 import { forLongEnough, within } from '../../../shared-memory/testing/within.ts';
-import type { Trial, TrialResult } from '../../sweep/trial.ts';
+import type { Point, Trial, TrialResult } from '../../sweep/trial.ts';
 import { objects } from '../object-workloads.ts';
 import { type Knobs, pointOf, type Workload } from '../workload.ts';
 
 const WARM_UP_MS = 5;
 const TRIAL_MS_MAX = 90_000;
 
-interface TinyOptions extends Partial<Pick<Trial, 'rate' | 'seconds'>> {
+interface TinyOptions extends Partial<Pick<Trial, 'rate' | 'seconds'>>, Pick<Point, 'properties'> {
   /** The trial is repeated for longer until these metrics, the count and the rate are positive. */
   readonly needs?: readonly string[];
 }
@@ -22,9 +22,9 @@ export type TinyResult = TrialResult & Pick<Trial, 'seconds'>;
 export function runTiny(
   workload: Workload,
   given: Knobs = {},
-  { seconds = 0.1, needs = [], ...pace }: TinyOptions = {},
+  { seconds = 0.1, needs = [], properties = {}, ...pace }: TinyOptions = {},
 ): Promise<TinyResult> {
-  const point = pointOf(workload, given);
+  const point = pointOf(workload, given, { properties });
   return forLongEnough(
     seconds,
     (time) => runChecked(workload, { point, repeat: 1, seconds: time, ...pace }),
