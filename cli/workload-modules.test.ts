@@ -97,6 +97,7 @@ modules('fails a trial whose statistics contradict its knobs', () => {
   const judge = (link: string, given: object, { durability = 'memory', call = 'usual' } = {}) => {
     const stats = {
       appends: 5000,
+      appendedBytes: 5000 * 1000,
       sparedAppends: 0,
       received: 0,
       fills: 0,
@@ -111,6 +112,8 @@ modules('fails a trial whose statistics contradict its knobs', () => {
   assert.is(judge('mailbox', { received: 20_000 })().figures?.messages_per_operation, 4);
   assert.throws(judge('mailbox', {}), /link=mailbox, .*messages=0/);
   assert.throws(judge('mailbox', { received: 9000, sparedAppends: 2600 }), /sparedAppends=2600/);
+  const checkpoint = { received: 9000, sparedAppends: 2600, appendedBytes: 2600 * 32_000 };
+  assert.not.throws(judge('mailbox', checkpoint));
   assert.throws(judge('direct', { received: 20_000 }), /link=direct/);
   assert.throws(judge('direct', {}, { durability: 'disk' }), /syncs=0/);
   assert.throws(judge('direct', {}, { call: 'promise' }), /call=promise/);

@@ -7,8 +7,11 @@ import type { TrialPlan } from './trial-plan.ts';
 export type Counts = Readonly<Record<string, number>>;
 type Measured = Pick<Outcome<unknown>, 'succeeded' | 'counts' | 'stats'>;
 
-/** The log's own appends, such as checkpoints, may reach this number plus a share of the operations. */
-const OWN_APPENDS = { count: 64, share: 0.1 } as const;
+/**
+ * The log's own appends may reach this number, plus a share of the operations, plus one per `bytes` that were
+ * appended. The last term covers a checkpoint, whose parts of 32 KiB can outnumber the operations.
+ */
+const OWN_APPENDS = { count: 64, share: 0.1, bytes: 16 * 1024 } as const;
 /** The log's own messages on the direct link stay below these numbers plus one per two appends. */
 const OWN_MESSAGES = { count: 1000, perTrim: 4 } as const;
 const CORES_PER_ACTOR_THREAD = 4;
@@ -53,7 +56,8 @@ function mismatchOf(plan: TrialPlan, { succeeded, stats }: Measured, isBlocking:
   const { link = 'direct' } = plan.log;
   const found = `link=${link}, appends=${appends}, sparedAppends=${sparedAppends}, messages=${received}`;
   if (link === 'mailbox') {
-    if (sparedAppends > OWN_APPENDS.count + OWN_APPENDS.share * succeeded) return found;
+    const parts = stats.appendedBytes / OWN_APPENDS.bytes;
+    if (sparedAppends > OWN_APPENDS.count + OWN_APPENDS.share * succeeded + parts) return found;
     if (received === 0 && appends - sparedAppends + fills > OWN_APPENDS.count) return found;
   } else if (
     reconfigurations === 0 &&
