@@ -57,7 +57,7 @@ export function headlineOf(run: MeasuredRun): string | undefined {
   const tail = latencies.find((name) => name.includes('_p99_')) ?? latencies[0];
   const tailOf = ({ metrics }: MeasuredPoint) => metrics[tail]?.median ?? Number.POSITIVE_INFINITY;
   const targetOf = ({ point }: MeasuredPoint) => point.rate ?? 0;
-  const [reached] = run.points
+  const [reached, second] = run.points
     .filter(({ isBehind }) => !isBehind)
     .sort((a, b) => targetOf(b) - targetOf(a) || tailOf(a) - tailOf(b));
   if (reached === undefined) {
@@ -66,8 +66,11 @@ export function headlineOf(run: MeasuredRun): string | undefined {
     return `${missed} reached. The highest rate was ${humanise(highest, '/s')}.`;
   }
   const target = showRate(targetOf(reached));
+  const tie = second !== undefined && targetOf(second) === targetOf(reached) ? ', fastest' : '';
   const start =
-    rates.length > 1 ? `Highest target reached: ${target}` : `The target of ${target} was reached`;
+    rates.length > 1
+      ? `Highest target reached: ${target}${tie}`
+      : `The target of ${target} was reached`;
   return `${start}${describePoint(run, reached, tail)}.`;
 }
 
@@ -180,7 +183,15 @@ export function warningsOf({ file, points }: MeasuredRun, paper?: PaperResults):
   const done = trials.filter(hasMetrics);
   const failed = trials.length - done.length;
   if (failed > 0) warnings.push(`${failed} of ${planned} trials failed and are omitted.`);
-  warnings.push(...missedRates(points, targetRates(file.points)));
+  const rates = targetRates(file.points);
+  warnings.push(...missedRates(points, rates));
+  const sparse = points.filter(({ metrics }) => !('latency_p99_us' in metrics)).length;
+  if (rates.length > 1 && sparse > 0) {
+    warnings.push(
+      `The charts omit percentiles of ${sparse} of ${points.length} points, which made too few calls. ` +
+        'Raise --seconds or --rate.',
+    );
+  }
   const crowded = done.filter(({ figures }) => figures.is_oversubscribed).length;
   if (crowded > 0)
     warnings.push(`Busy threads outnumbered the cores in ${crowded} of ${done.length} trials.`);

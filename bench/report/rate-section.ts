@@ -27,14 +27,10 @@ export function rateSection(run: MeasuredRun): Section {
     const name = describeKnobs(points[0].point, knobs);
     return `${name === '' ? 'The load' : `${name}:`} ${describeSaturation(points)}.`;
   });
-  const isComplete = run.points.every(({ metrics }) => 'latency_p99_us' in metrics);
   const caption = [
     'Each line joins the targets in ascending order. Latency is measured from the scheduled start.',
     BEHIND_CAPTION,
     run.file.repeats > 1 ? 'Points are medians; faint dots are single repeats.' : '',
-    isComplete
-      ? ''
-      : 'A point is missing if it had too few calls for the percentile: raise --seconds.',
   ].join(' ');
   return {
     ...section,
@@ -47,7 +43,7 @@ function describeSaturation(points: readonly MeasuredPoint[]): string {
   const targetsOf = (some: readonly MeasuredPoint[]) => some.map(({ point }) => point.rate ?? 0);
   const missed = targetsOf(points.filter(({ isBehind }) => isBehind));
   if (missed.length === 0)
-    return `reached every target up to ${showKnob(TARGET_RATE, Math.max(...targetsOf(points)))}`;
+    return `reached every measured target up to ${showKnob(TARGET_RATE, Math.max(...targetsOf(points)))}`;
   const highest = Math.max(...points.map(({ metrics }) => metrics[RATE]?.median ?? 0));
   const first = showKnob(TARGET_RATE, Math.min(...missed));
   return `first fell behind at a target of ${first}, and achieved at most ${showMetric(highest, RATE)}`;

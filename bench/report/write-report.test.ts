@@ -117,6 +117,24 @@ report('draws both latencies against the achieved rate, and marks the missed tar
   }
 });
 
+report(
+  'tells slow calls on schedule from an overload, and explains missing percentiles',
+  async () => {
+    const { file, histograms } = syntheticRun({
+      workload: 'append',
+      knobs: { rate: [1000, 1030] },
+      repeats: 1,
+    });
+    // Each call takes 25 ms, and the capacity is 1,000 per second.
+    const result = { figures: { rate_per_s: 975 }, tenths: [75, ...Array(9).fill(100)] };
+    const trials = file.trials.map((trial) => ({ ...trial, ...result }));
+    const text = textOf(await reportOf({ file: { ...file, trials }, histograms }));
+    assert.match(text, 'Highest target reached: 1 K appends/s.');
+    assert.match(text, 'not reached at 1 of 2 points');
+    assert.match(text, 'The charts omit percentiles of 2 of 2 points');
+  },
+);
+
 report('gives another store one line, without a link', async () => {
   const lists = {
     store: ['postMessage', 'tangolog'],

@@ -2,7 +2,14 @@
 
 import { spreadOf } from '../harness/measure.ts';
 import type { RunFile, RunTrial } from './run-file.ts';
-import { type KnobValue, knobValue, type Point, REACHED_SHARE, varyingKnobs } from './trial.ts';
+import {
+  type KnobValue,
+  knobValue,
+  type Point,
+  REACHED_SHARE,
+  sustainedRate,
+  varyingKnobs,
+} from './trial.ts';
 
 export interface MeasuredPoints {
   readonly points: readonly MeasuredPoint[];
@@ -46,7 +53,11 @@ export function measurePoints(file: RunFile): MeasuredPoint[] {
       if (values.length > 0) metrics[name] = spreadOf(values);
     }
     const { rate } = point;
-    const isBehind = rate !== undefined && metrics.rate_per_s?.median < REACHED_SHARE * rate;
+    const rates = trials.map((trial) =>
+      sustainedRate(trial.figures.rate_per_s, trial.tenths, file.seconds),
+    );
+    const isBehind =
+      rate !== undefined && rates.length > 0 && spreadOf(rates).median < REACHED_SHARE * rate;
     return { point, trials, metrics, isBehind };
   });
 }

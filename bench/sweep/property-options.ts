@@ -67,6 +67,9 @@ async function parseFile(path: string): Promise<Record<string, string>> {
     // Java reads Latin-1. The difference cannot matter, because all names and values that count are ASCII.
     const text = new TextDecoder(UTF_16_BY_MARK[bytes.toString('hex', 0, 2)]).decode(bytes);
     if (text.includes('\0')) throw new Error('it is not text; save it as UTF-8');
+    // Any text is valid syntax, even a web page that was saved instead of the file that it shows.
+    if (/^\s*[<{]/.test(text))
+      throw new Error('it is HTML, XML or JSON; write name=value in each line');
     return getProperties(text);
   } catch (error) {
     throw new UsageError(`${path} cannot be read as Java properties: ${(error as Error).message}`);

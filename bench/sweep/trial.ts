@@ -24,7 +24,7 @@ export interface Point {
 
 /** Tables and charts show `Point.rate` as a knob of this name. No real knob has an underscore. */
 export const TARGET_RATE = 'target_rate';
-/** A target rate counts as reached if the measured rate is at least this fraction of it. */
+/** A target rate counts as reached if `sustainedRate` is at least this fraction of it. */
 export const REACHED_SHARE = 0.99;
 
 export interface Trial {
@@ -93,6 +93,22 @@ export function fixedValues(points: readonly Point[], part: 'knobs' | 'propertie
 /** Returns the distinct target rates of the points, lowest first. There are none at full speed. */
 export function targetRates(points: readonly Point[]): number[] {
   return [...new Set(points.flatMap(({ rate }) => rate ?? []))].sort((a, b) => a - b);
+}
+
+/**
+ * Returns the rate by which a target is judged: the trial's rate, or its rate after the first tenth of a
+ * second if that is higher. Otherwise, slow calls that are on schedule would miss the target, because none
+ * completes at the start.
+ */
+export function sustainedRate(
+  perSecond: number,
+  tenths: readonly number[],
+  seconds: number,
+): number {
+  const all = tenths.reduce((sum, count) => sum + count, 0);
+  if (all === 0 || seconds < 0.2) return perSecond;
+  const laterOperations = perSecond * seconds * (1 - tenths[0] / all);
+  return Math.max(perSecond, laterOperations / (seconds - 0.1));
 }
 
 /** Returns a label that distinguishes a point within its sweep, such as `clients=1 window=16`. */

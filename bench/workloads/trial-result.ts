@@ -5,7 +5,7 @@ import { grouped } from '../../common/text/numbers.ts';
 import type { Findings } from '../define-workload.ts';
 import { percentilesOf } from '../harness/measure.ts';
 import { operationsOf } from '../report/words.ts';
-import { REACHED_SHARE, type Trial, type TrialResult } from '../sweep/trial.ts';
+import { REACHED_SHARE, sustainedRate, type Trial, type TrialResult } from '../sweep/trial.ts';
 import { emptyHistogram, type LoadTotals } from './load-record.ts';
 
 const NANOSECONDS_PER_US = 1000;
@@ -27,7 +27,8 @@ export function resultOf(
     if (name in kinds) figures[`${name}_count`] = callsByKind[name];
   }
   const notes = [...(findings.notes ?? [])];
-  if (rate !== undefined && perSecond < REACHED_SHARE * rate) {
+  const tenths = sumsOf(ended, TENTH_OF_SECOND_MS / intervalMs);
+  if (rate !== undefined && sustainedRate(perSecond, tenths, seconds) < REACHED_SHARE * rate) {
     const [target, reached] = [rate, perSecond].map(grouped);
     notes.push(
       `The target was ${target} ${operationsOf(point.workload)} per second, but only ${reached} ` +
@@ -47,7 +48,7 @@ export function resultOf(
   return {
     figures: { ...figures, count: calls, ...findings.figures },
     histograms: encoded,
-    tenths: sumsOf(ended, TENTH_OF_SECOND_MS / intervalMs),
+    tenths,
     ...(findings.timeline && { timeline: findings.timeline }),
     notes,
   };

@@ -111,6 +111,8 @@ test('prefers a flag to -p, -p to the files, and a later file to an earlier file
   );
   assertHas(points[0].properties, { fieldcount: 3, fieldlength: 2, readproportion: 1 });
   assert.equal(remarks, [`${NO_EFFECT} recordcount (overridden by --records)`]);
+  const partial = await selectWith('--records 20 -p insertcount=5');
+  assert.equal(partial.remarks, [`${NO_EFFECT} insertcount (overridden by --records)`]);
 });
 
 test('takes the clients and the rate from threadcount and target, unless flags set them', async () => {
@@ -143,6 +145,8 @@ test('selects the same point with a file as with the letter of its workload', as
   const file = `maxscanlength=100\nscanproportion=0.95\ninsertproportion=0.05
     readproportion=0\nupdateproportion=0\nrequestdistribution=zipfian`;
   assert.equal(await selectWith('--mix custom,e', file), await selectWith('--mix e'));
+  const weighted = await selectWith('-p scanproportion=1.9 -p insertproportion=0.1', file);
+  assert.equal(weighted, await selectWith('--mix e'));
 });
 
 test('names all properties without an effect in one line', async () => {
@@ -200,6 +204,7 @@ test('rejects a mix without operations, a malformed -p, and a file that it canno
   await assertRejects(selectWith('-P no-such-file'), /^no-such-file cannot be read .*ENOENT/);
   await assertRejects(selectWith('', Buffer.from('PK\x03\x04\0\0')), 'it is not text');
   await assertRejects(selectWith('', 'a=\\uZZ'), /workload cannot be read as Java properties/);
+  await assertRejects(selectWith('', '\n<!DOCTYPE html>'), 'it is HTML');
   await assertRejects(selectWith('', 'fieldcount=x'), /workload: fieldcount must be an integer/);
 });
 

@@ -37,6 +37,7 @@ const PARSERS: Readonly<Record<string, Parser>> = {
 /** The properties that have a flag of their own. */
 const FLAGS = new Map([
   ['recordcount', 'records'],
+  ['insertcount', 'records'],
   ['threadcount', 'clients'],
   ['target', 'rate'],
 ]);
@@ -83,7 +84,7 @@ export function applyProperties(given: GivenProperties, flags: KnobLists): Appli
   const affectedBy = (name: string) =>
     mixes.filter((mix) => CONDITIONS.get(name)?.({ ...DEFAULTS, ...properties, ...mix }) ?? true);
   // YCSB loads and chooses only `insertcount` records, so that must be all of them.
-  const records = given.get('recordcount')?.text ?? String(flags.records ?? DEFAULTS.recordcount);
+  const records = given.get('recordcount')?.text ?? String(DEFAULTS.recordcount);
   const supported = new Map([...SUPPORTED, ['insertcount', [records]]]);
   // The conditional properties come last, because their conditions read the others.
   const ordered = [...given].sort(

@@ -55,8 +55,10 @@ export const MIXES: Readonly<Record<string, Partial<CoreProperties>>> = {
 
 /** Returns the letter of the core workload that the properties describe, or `custom`. */
 export function mixOf(properties: CoreProperties): string {
-  const isSet = ([name, value]: [string, unknown]) =>
-    properties[name as keyof CoreProperties] === value;
+  const scaled: Record<string, unknown> = { ...properties };
+  for (const { kind, share } of sharesOf(properties))
+    scaled[PROPORTIONS[kind]] = Number(share.toPrecision(12));
+  const isSet = ([name, value]: [string, unknown]) => scaled[name] === value;
   return Object.keys(MIXES).filter((mix) => Object.entries(MIXES[mix]).every(isSet))[0];
 }
 

@@ -107,7 +107,7 @@ function normalize(point: Point): Point {
   };
   if (knobs.mix === 'custom') knobs.mix = mixOf(properties);
   if (knobs.store !== 'tangolog') for (const name of Object.keys(LOG_KNOBS)) delete knobs[name];
-  return { ...point, knobs, properties };
+  return { ...point, knobs, properties: { ...properties, ...MIXES[knobs.mix] } };
 }
 
 /** Allows 1 ms per record and kilobyte for each client, because every client verifies all records. */
