@@ -37,6 +37,8 @@ const CODES = [
   'ERR_DISK_FULL',
   'ERR_DISK_FAILED',
   'ERR_CLUSTER',
+  'ERR_READ_ONLY',
+  'ERR_NO_STORE',
 ] as const;
 
 /**
@@ -63,7 +65,9 @@ const CODES = [
  * Storage:
  * - `ERR_DISK_FULL`: The disk is full, or etcd has reached its quota.
  * - `ERR_DISK_FAILED`: A disk operation failed, or the open store was deleted or replaced.
- * - `ERR_LOCKED`: The directory is already in use.
+ * - `ERR_LOCKED`: The directory is already in use, or a writer has overwritten what a read-only log needs.
+ * - `ERR_NO_STORE`: There is no store, and `create: false` or `readOnly` forbids creating one.
+ * - `ERR_READ_ONLY`: The log was opened with `readOnly`, and the call would change it or wait for a change.
  * - `ERR_CORRUPT`: Stored data is damaged or lost, or an object's `apply()` or `restore()` failed.
  * - `ERR_CLUSTER`: The etcd cluster is unreachable, rejected a request, or was restored from a snapshot, or
  *   the log was deleted from it.
@@ -81,7 +85,7 @@ const CODES = [
  * - `ERR_TYPE_MISMATCH`: The name belongs to an object of another type, or a map's codec does not match.
  * - `ERR_DROPPED`: The object was dropped.
  * - `ERR_NO_JOB`: The key has no job whose result could be awaited.
- * - `ERR_NO_OBJECT`: The object to rename does not exist.
+ * - `ERR_NO_OBJECT`: The object to rename, or to open in a read-only log, does not exist.
  * - `ERR_OBJECT_EXISTS`: The new name of an object is taken.
  * - `ERR_OLD_VERSION`: A newer version of the object's class has opened the object, or the log has more
  *   upgrade steps than the program.

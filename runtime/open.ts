@@ -38,7 +38,13 @@ import { closedError } from './log/open-state.ts';
 import type { Procedure } from './log/procedure.ts';
 import type { LogThreadData } from './log-worker.ts';
 import { verifyState } from './objects/checkpoints/state-start.ts';
-import { checkLink, directoryOf, type OpenOptions, processesOf } from './options/open-options.ts';
+import {
+  checkLink,
+  directoryOf,
+  type OpenOptions,
+  processesOf,
+  readOnlyOf,
+} from './options/open-options.ts';
 import { repair } from './recovery/repair.ts';
 import { buildSequencer } from './recovery/sequencer-build.ts';
 import { type StalledMessage, Supervision } from './recovery/supervision.ts';
@@ -71,6 +77,11 @@ export async function open(options: OpenOptions = {}): Promise<Tango> {
 /** Like open(), for a subclass of Tango. */
 export async function openAs<T extends Tango>(Type: ClassOf<T>, options: OpenOptions): Promise<T> {
   throwIfOldBun();
+  const directory = directoryOf(options);
+  if (readOnlyOf(options) && directory !== undefined) {
+    const { openReadOnly } = await import('./backends/read-only-backend.ts');
+    return openReadOnly(directory, options, (backend) => openWith(Type, backend));
+  }
   const backend = await openBackend(options, async (source, etcd) => {
     const tango = await openWith(Type, source);
     try {

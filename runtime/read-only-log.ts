@@ -1,10 +1,10 @@
-/** Opens a store read-only, as a log that is private to this process. */
+/** Reads a store for the store tools, through a log that is private to this process. */
 
 import { TangoError } from '../common/tango-error.ts';
 import { humanise } from '../common/text/numbers.ts';
 import type { ReportProgress } from '../common/text/progress.ts';
 import { assert } from '../shared-memory/assert.ts';
-import { ReadOnlyBackend } from './backends/memory-backend.ts';
+import { StoreReaderBackend } from './backends/memory-backend.ts';
 import { Snapshot } from './objects/history/history.ts';
 import { openWith } from './open.ts';
 import type { OpenFile } from './store/file-system.ts';
@@ -54,7 +54,7 @@ export async function withReadOnlyStore<T>(
     }
   }
   using copied = new ReadOnlyStore(directory, options);
-  copied.switchToCopy();
+  await copied.switchToCopy();
   return await readStore(copied, use);
 }
 
@@ -89,5 +89,5 @@ async function openReadOnly(store: ReadOnlyStore): Promise<Tango> {
   const { entryBytesMax, backpointers } = store.shape;
   const units = { storageUnits: 1, spareUnits: 0, replicas: 1 };
   const options = { ...units, entryBytesMax, backpointers, compaction: false };
-  return openWith(Tango, new ReadOnlyBackend(store, options));
+  return openWith(Tango, new StoreReaderBackend(store, options));
 }

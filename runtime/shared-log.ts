@@ -295,12 +295,12 @@ export class SharedLog {
    * @throws `ERR_CLOSED` if the log is closed.
    */
   trim(position: Position): Promise<void> {
-    return runTimeSliced(async () => this.#run(this.#belowTail(position, trimEntry)));
+    return runTimeSliced(async () => this.#run(this.#trimProcedure(position)));
   }
 
   /** Removes the entry at one position, and blocks the thread until that is done. See {@link trim}. */
   trimSync(position: Position): void {
-    this.#runSync(this.#belowTail(position, trimEntry));
+    this.#runSync(this.#trimProcedure(position));
   }
 
   /**
@@ -432,7 +432,7 @@ export class SharedLog {
    */
   reconfigure(change: ProjectionChange): Promise<Projection> {
     return runTimeSliced(async () => {
-      this.#openState.check();
+      this.#openState.checkWritable();
       checkChange(this.#link.client, change);
       return structuredClone(await this.#run(applyProjectionChange(this.#link.client, change)));
     });
@@ -483,7 +483,7 @@ export class SharedLog {
     options: AppendOptions,
     completion: Completion<Position[]>,
   ): AppendMany {
-    this.#openState.check();
+    this.#openState.checkWritable();
     checkKeys('appendMany', options, APPEND_KEYS);
     const { client } = this.#link;
     const checked = checkPayloads(payloads, client.memory.sizes.entryBytesMax);
@@ -497,7 +497,7 @@ export class SharedLog {
   }
 
   #checkAppend(payload: Uint8Array, options: AppendOptions): Uint8Array {
-    this.#openState.check();
+    this.#openState.checkWritable();
     if (options !== NO_OPTIONS) checkKeys('append', options, APPEND_KEYS);
     return checkPayload(payload, this.#link.client.memory.sizes.entryBytesMax);
   }
@@ -515,8 +515,13 @@ export class SharedLog {
     return procedure(client, position);
   }
 
+  #trimProcedure(position: Position): Procedure<void> {
+    this.#openState.checkWritable();
+    return this.#belowTail(position, trimEntry);
+  }
+
   #trimPrefixProcedure(position: Position): Procedure<void> {
-    this.#openState.check();
+    this.#openState.checkWritable();
     checkPosition(position);
     this.#syncStore();
     const { client } = this.#link;

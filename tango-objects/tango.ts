@@ -461,7 +461,8 @@ export class Tango extends RuntimeTango {
  *
  * - By default it is in memory, and is lost when it is closed.
  * - With `directory` it is on disk, and survives crashes and restarts. See docs/operations/durability.md.
- *   With `processes: true` as well, the processes of one machine can share it.
+ *   With `processes: true` as well, the processes of one machine can share it. With `readOnly: true`, an
+ *   existing store is only read. See docs/operations/read-only.md.
  * - With `etcd` it is in an etcd cluster, where the processes of several machines can share it. See
  *   docs/operations/etcd.md.
  *
@@ -470,7 +471,8 @@ export class Tango extends RuntimeTango {
  * If `open()` fails, it leaves no threads or open files behind.
  *
  * @throws `ERR_INVALID_ARGUMENT` if an option is invalid (the message gives the valid range), or if
- *   `directory` is read-only or cannot be accessed.
+ *   `directory` cannot be accessed or, without `readOnly`, cannot be written.
+ * @throws `ERR_NO_STORE` if there is no store, and `create` is false or `readOnly` is set.
  * @throws `ERR_OUT_OF_MEMORY` if memory cannot be allocated. The message names the option to lower.
  * @throws `ERR_LOCKED` if `directory` is already in use, unless every process sets `processes: true`.
  * @throws `ERR_TIMEOUT` if a frozen process holds the write lock of a shared store for 10 seconds.

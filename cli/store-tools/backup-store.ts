@@ -5,7 +5,11 @@ import { reportReads } from '../../runtime/read-only-log.ts';
 import { type Ownership, ownershipOfCopy } from '../../runtime/store/file-ownership.ts';
 import type { OpenFile } from '../../runtime/store/file-system.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
-import { acquireDirectory, directoryError, hasStore } from '../../runtime/store/store-directory.ts';
+import {
+  acquireDirectory,
+  checkHasNoStore,
+  directoryError,
+} from '../../runtime/store/store-directory.ts';
 import {
   installStore,
   NEW_NAME,
@@ -61,9 +65,4 @@ export async function writeNewStore<T>(
   } finally {
     await lock.release();
   }
-}
-
-function checkHasNoStore(path: string): void {
-  if (hasStore(path))
-    throw directoryError(path, new Error('the directory already contains a store'));
 }

@@ -70,7 +70,7 @@ async function exportDamaged(
 ): Promise<Exported> {
   const { salvageStore } = await import('./recover/recover-store.ts');
   const { describeDamage, describeObjects } = await import('./recover/recovery-report.ts');
-  const { file, salvaged } = writeTemporaryCopy('a damaged store', (file) => {
+  const { file, salvaged } = await writeTemporaryCopy('a damaged store', (file) => {
     try {
       // Correct no bits: unlike a recovery, an export has no report in which to state the risk of that.
       const options = { correctsBits: false, copiesHistory: false };

@@ -21,9 +21,10 @@ const OPEN_HELP =
   'The store may be open. It is then read through a temporary copy in TMPDIR, and\n' +
   'its writers are not blocked.';
 const SHELL_HELP = `
-The shell opens the store with processes: true. It joins the processes that share
-the store, and fails if one has it open without that option. It never trims
-history by itself. Piped input is evaluated line by line, up to the first error:
+Without --read-only, the shell opens the store with processes: true. It joins the
+processes that share the store, and fails if one has it open without that option.
+It never trims history by itself. Piped input is evaluated line by line, up to the
+first error:
 
   echo "(await tango.map('users')).size" | tangolog shell data
 `;
@@ -36,7 +37,7 @@ that need the history fail with ERR_TRIMMED. See docs/operations/store-tools.md.
 Exit: 0 success, 1 deleted values remain, or failure, 2 usage error.`;
 
 const SHELL_REMEDIES: Remedies = {
-  ERR_LOCKED: 'or run the shell on a copy made with tangolog backup',
+  ERR_LOCKED: 'or run the shell with --read-only',
 };
 const VACUUM_REMEDIES: Remedies = { ERR_LOCKED: 'or call tango.vacuum() in that process' };
 
@@ -238,11 +239,12 @@ function shellCommand(onExit: (code: number) => void): Command {
     .summary('open a REPL on a store')
     .description('opens a Node REPL, with top-level await, in which `tango` is the log of a store')
     .argument('<dir>', DIRECTORY_HELP, directoryOf)
+    .option('--read-only', 'show the current state without modifying the store, which may be open')
     .addHelpText('after', `${SHELL_HELP}\n${EXIT_HELP}`)
-    .action((directory: string) =>
+    .action((directory: string, { readOnly = false }: { readOnly?: boolean }) =>
       withErrorCode(async () => {
         const { runShell } = await import('./store-shell.ts');
-        if (!(await runShell(directory))) onExit(1);
+        if (!(await runShell(directory, readOnly))) onExit(1);
         // Exit once the output is written, even if the user's code has left a timer or a server behind.
         process.stdout.write('', () => setImmediate(() => process.exit()).unref());
       }, SHELL_REMEDIES),

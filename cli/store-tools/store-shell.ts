@@ -15,18 +15,21 @@ const REPL_OPTIONS = { useGlobal: true, ignoreUndefined: true };
  * input throws, ends within a statement, or is interrupted. Rejects like open(), or with
  * ERR_INVALID_ARGUMENT if there is no store.
  */
-export async function runShell(directory: string): Promise<boolean> {
-  // Throws if there is no store, where open() would create one.
+export async function runShell(directory: string, readOnly: boolean): Promise<boolean> {
+  // Reports a missing store with the same code as the other commands.
   new ReadOnlyStore(directory)[Symbol.dispose]();
   // A store does not record `historyBytes` or `compaction`, so any automatic trim could remove history that
   // the application retains. The store supplies the sizes.
-  await using tango = await open({ directory, processes: true, compaction: false });
+  await using tango = await open({ directory, readOnly, processes: true, compaction: false });
   Object.assign(globalThis, { tango });
+  const mode = readOnly
+    ? 'It is read-only, and does not show later changes'
+    : 'Changes take effect at once';
+  if (process.stdin.isTTY) console.log(`\`tango\` is the open log. ${mode}. Press Ctrl-D to exit.`);
   return await interruptible(SIGNALS, process.stdin.isTTY ? readTerminal : readPipe);
 }
 
 async function readTerminal(stop: AbortSignal): Promise<boolean> {
-  console.log('`tango` is the open log. Changes take effect at once. Press Ctrl-D to exit.');
   const server = start({ ...REPL_OPTIONS, prompt: 'tangolog> ' });
   let isBusy = false;
   server.prependListener('line', () => {

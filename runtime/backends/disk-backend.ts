@@ -39,7 +39,7 @@ import {
   repairBeforeClosing,
   waitForWriteLock,
 } from './closing.ts';
-import { MemoryBackend, MemoryBackendClient, ReadOnlyBackend } from './memory-backend.ts';
+import { MemoryBackend, MemoryBackendClient, StoreReaderBackend } from './memory-backend.ts';
 
 /** Locks the directory, and returns the backend for the store in it. Creates the directory if necessary. */
 export async function openDisk(directory: string, given: OpenOptions): Promise<Backend> {
@@ -71,7 +71,7 @@ export async function openDiskToMigrate(
       throw error;
     },
   );
-  return closeOnError(store, () => new ReadOnlyBackend(store, store.optionsFor(given)));
+  return closeOnError(store, () => new StoreReaderBackend(store, store.optionsFor(given)));
 }
 
 /** Returns the backend that `create` returns. Closes the store if `create` throws. */

@@ -108,17 +108,21 @@ interface ReadableStore {
 /**
  * A log in memory that starts with the contents of a store, and never writes to the store. The store's
  * entries are read from its file on demand. The command-line tools inspect a store this way, and open() uses
- * it as the source of a migration to etcd.
+ * it for `readOnly` and as the source of a migration to etcd.
  */
-export class ReadOnlyBackend extends MemoryBackend {
+export class StoreReaderBackend extends MemoryBackend {
   override readonly startsEmpty = false;
   readonly #store: ReadableStore;
 
-  constructor(store: ReadableStore, given: OpenOptions) {
+  constructor(
+    store: ReadableStore,
+    given: OpenOptions,
+    reading?: Pick<LogOptions, 'readOnly' | 'cacheBytes'>,
+  ) {
     // `directory` and `durability` are validated, but the log is sized without them: it has no journal.
     checkOpenOptions(given);
     const inMemory = checkOpenOptions({ ...given, directory: undefined, durability: undefined });
-    super(given, { ...inMemory, hasWindow: true });
+    super(given, { ...inMemory, ...reading, hasWindow: true });
     this.#store = store;
   }
 

@@ -81,13 +81,15 @@ export function feedIterable<T>(
   from: Position,
   newSource: () => FeedSource<T>,
 ): FeedIterable<T> {
+  // A read-only log never grows, so every feed ends at its tail.
+  const to = bounds.to ?? (client.memory.capabilities.isReadOnly ? Infinity : undefined);
   // Weak references, so that an abandoned iterator can be garbage-collected, which releases its pin.
   let feeds: WeakRef<Feed<T>>[] = [];
   let hasEnded = false;
   // If no Feed is ever created, the pin lasts until this function is garbage-collected. It is not tied to the
   // iterable, because a caller may retain only the function.
   const newFeed = (): Feed<T> => {
-    const feed = new Feed(client, bounds, newSource());
+    const feed = new Feed(client, { ...bounds, to }, newSource());
     pin.release();
     feeds = feeds.filter((one) => one.deref()?.hasEnded === false);
     feeds.push(new WeakRef(feed));

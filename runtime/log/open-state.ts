@@ -20,11 +20,13 @@ export class OpenState {
   /** The number of errors that inOrder() has not delivered yet. */
   #delayedErrors = 0;
   readonly #threads: Threads;
+  readonly #isReadOnly: boolean;
   #isClosedHere = false;
   #hasOwnerEnded = false;
   #calls = 0;
 
-  constructor(threads: Threads) {
+  constructor(threads: Threads, isReadOnly = false) {
+    this.#isReadOnly = isReadOnly;
     this.#threads = threads;
   }
 
@@ -50,6 +52,12 @@ export class OpenState {
   /** Throws ERR_CLOSED if the log is closed. */
   check(): void {
     if (this.#isClosedHere || this.#threads.closed()) throw this.closedError();
+  }
+
+  /** Like check(), for a call that changes the log. Throws ERR_READ_ONLY if the log is read-only. */
+  checkWritable(): void {
+    this.check();
+    if (this.#isReadOnly) throw readOnlyError();
   }
 
   /** Returns the ERR_CLOSED error for a new call, or for a call that is pending when the log closes. */
@@ -143,6 +151,16 @@ export function isClosing(error: unknown): boolean {
 
 export function closedError(): TangoError {
   return new TangoError('ERR_CLOSED', CLOSED);
+}
+
+export function readOnlyError(object?: string): TangoError {
+  const text = `the log is read-only${object === undefined ? '' : `: object=${object}`}`;
+  const remedy = 'to change it or to wait for changes, open it without readOnly';
+  return new TangoError(
+    'ERR_READ_ONLY',
+    `${text}; ${remedy}`,
+    object === undefined ? {} : { object },
+  );
 }
 
 /** Resolves after as many microtasks as OpenState.failed() takes to reject. */

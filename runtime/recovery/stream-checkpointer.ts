@@ -27,6 +27,7 @@ export function* checkpointStreams(
   positionsMin = INTERVAL_POSITIONS_MIN,
 ): Procedure<void> {
   const { sequencer, capabilities, sizes, usage } = client.memory;
+  if (capabilities.isReadOnly) return;
   // Write no checkpoints to etcd. With a shared store, only a client that has an Upstream writes them.
   if (!capabilities.appendsLocally && client.upstream?.sharedStore === undefined) return;
   // A store grants no positions while open() verifies it. An append would keep a core busy until then.

@@ -1,5 +1,6 @@
 /** Online backup: copies a running log, up to its tail at one moment, into a new store. */
 import { randomInt } from 'node:crypto';
+import { resolve } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { untilDurableOrRejected } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -13,7 +14,7 @@ import type { Folder } from './file-system.ts';
 import { Mark, writeMark } from './header-marks.ts';
 import { LogBatches } from './log-batches.ts';
 import { EMPTY, SegmentWriter } from './segment-writer.ts';
-import { acquireDirectory, directoryError, hasStore } from './store-directory.ts';
+import { acquireDirectory, checkHasNoStore, directoryError } from './store-directory.ts';
 import {
   createTemporaryStore,
   installStore,
@@ -42,10 +43,11 @@ const ATTEMPTS_MAX = 3;
  * trims invalidate every attempt.
  */
 export async function backUp(log: BackupSource, directory: string): Promise<Position> {
+  // Locking writes to the directory, which may be the one that a read-only log must not change.
+  if (log.client.memory.capabilities.isReadOnly) checkHasNoStore(resolve(directory));
   const { path, lock, folder } = await acquireDirectory(directory, 'backup');
   try {
-    if (hasStore(path))
-      throw new Error('the directory already contains a store; choose an empty directory');
+    checkHasNoStore(path);
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const end = await tryBackUp(log, folder);
       if (end !== undefined) return end;

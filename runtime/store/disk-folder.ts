@@ -224,27 +224,31 @@ export function borrowedFolder(descriptor: number, directory: string): StoreFold
 /** Reads a file that another thread opened. `descriptor` returns -1 once that thread is about to close it. */
 export function sharedDiskFile(descriptor: () => number): ReadableFile {
   const file = new DiskFile(descriptor(), fs);
-  const checked = (call: () => number): number => {
-    let cause: unknown;
-    try {
-      const result = descriptor() < 0 ? 0 : call();
-      // Check again AFTER the call: a closed descriptor's number may have been reused for another file.
-      if (descriptor() >= 0) return result;
-    } catch (error) {
-      cause = error;
-    }
-    // EBADF occurs if the owning thread was terminated, which closes its descriptors.
-    if (descriptor() < 0 || codeOf(cause) === 'EBADF') throw closedError();
-    throw new TangoError(
-      'ERR_DISK_FAILED',
-      `the store cannot be read: ${(cause as Error).message}`,
-      { cause },
-    );
-  };
   return {
-    size: () => checked(() => file.size()),
-    read: (bytes, at) => checked(() => file.read(bytes, at)),
+    size: () => whileOpen(descriptor, () => file.size()),
+    read: (bytes, at) => whileOpen(descriptor, () => file.read(bytes, at)),
   };
+}
+
+/** Returns the modification time of a file that another thread opened. See sharedDiskFile(). */
+export function sharedModifiedMs(descriptor: () => number): number {
+  return whileOpen(descriptor, () => fs.fstatSync(descriptor()).mtimeMs);
+}
+
+function whileOpen(descriptor: () => number, call: () => number): number {
+  let cause: unknown;
+  try {
+    const result = descriptor() < 0 ? 0 : call();
+    // Check again AFTER the call: a closed descriptor's number may have been reused for another file.
+    if (descriptor() >= 0) return result;
+  } catch (error) {
+    cause = error;
+  }
+  // EBADF occurs if the owning thread was terminated, which closes its descriptors.
+  if (descriptor() < 0 || codeOf(cause) === 'EBADF') throw closedError();
+  throw new TangoError('ERR_DISK_FAILED', `the store cannot be read: ${(cause as Error).message}`, {
+    cause,
+  });
 }
 
 /** Returns the free bytes of the directory's file system, or Infinity if unknown. */

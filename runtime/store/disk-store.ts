@@ -32,6 +32,7 @@ import { readFromStore } from './file-reader.ts';
 import { checkNotMoved } from './moved-store.ts';
 import {
   acquireDirectory,
+  checkHasStore,
   directoryError,
   hasStore,
   type StoreDirectory,
@@ -97,8 +98,11 @@ export class DiskStore {
     // sizes.
     if (!hasStore(directory)) checkOpenOptions(options);
     checkSignal(options.signal);
+    if (options.create === false) checkHasStore(directory);
     const locked = await acquire();
     try {
+      // The store may have been removed while this thread waited for the lock.
+      if (options.create === false) checkHasStore(locked.path);
       if (!isMigrating) checkNotMoved(locked.folder, locked.path);
       return new DiskStore(locked);
     } catch (error) {
@@ -108,39 +112,13 @@ export class DiskStore {
   }
 
   /**
-   * Merges the options with the sizes recorded in the store. Throws ERR_INVALID_ARGUMENT for sizes that are
-   * incompatible with its entries. The directory is made absolute, because the process may call chdir()
-   * before a journal starts.
+   * Like withRecordedSizes(), if there is a store. The directory is made absolute, because the process may
+   * call chdir() before a journal starts.
    */
   optionsFor(options: OpenOptions): OpenOptions {
     const directory = this.#directory.path;
     const shape = this.#store?.shape;
-    if (shape === undefined) return { ...options, directory };
-    const { backpointers, entryBytesMax } = shape;
-    if ((options.backpointers ?? backpointers) !== backpointers) {
-      throw invalid(
-        'backpointers',
-        options.backpointers,
-        `${backpointers}, the value recorded in the store`,
-      );
-    }
-    if ((options.entryBytesMax ?? entryBytesMax) < entryBytesMax) {
-      const range = `at least ${entryBytesMax}, the value recorded in the store`;
-      throw invalid('entryBytesMax', options.entryBytesMax, range);
-    }
-    // Changing `replicas` keeps the number of chains, and therefore the log's capacity.
-    const replicas = Number.isInteger(options.replicas) ? Number(options.replicas) : shape.replicas;
-    const storageUnits = (shape.storageUnits / shape.replicas) * replicas;
-    // A size of null counts as not given, as it does for a new log.
-    return {
-      ...options,
-      logBytes: options.logBytes ?? limitOf(shape),
-      storageUnits: options.storageUnits ?? storageUnits,
-      replicas: options.replicas ?? replicas,
-      entryBytesMax: options.entryBytesMax ?? entryBytesMax,
-      backpointers,
-      directory,
-    };
+    return { ...(shape ? withRecordedSizes(options, shape) : options), directory };
   }
 
   /** The store, unless the directory has none and fill() has not been called. */
@@ -266,6 +244,37 @@ export class DiskStore {
     }
     this.#contents = new StoreScanner(larger.file, NEW_NAME, larger.shape).scan();
   }
+}
+
+/**
+ * Merges the options with the sizes recorded in a store. Throws ERR_INVALID_ARGUMENT for sizes that are
+ * incompatible with its entries.
+ */
+export function withRecordedSizes(options: OpenOptions, shape: StoreShape): OpenOptions {
+  const { backpointers, entryBytesMax } = shape;
+  if ((options.backpointers ?? backpointers) !== backpointers) {
+    throw invalid(
+      'backpointers',
+      options.backpointers,
+      `${backpointers}, the value recorded in the store`,
+    );
+  }
+  if ((options.entryBytesMax ?? entryBytesMax) < entryBytesMax) {
+    const range = `at least ${entryBytesMax}, the value recorded in the store`;
+    throw invalid('entryBytesMax', options.entryBytesMax, range);
+  }
+  // Changing `replicas` keeps the number of chains, and therefore the log's capacity.
+  const replicas = Number.isInteger(options.replicas) ? Number(options.replicas) : shape.replicas;
+  const storageUnits = (shape.storageUnits / shape.replicas) * replicas;
+  // A size of null counts as not given, as it does for a new log.
+  return {
+    ...options,
+    logBytes: options.logBytes ?? limitOf(shape),
+    storageUnits: options.storageUnits ?? storageUnits,
+    replicas: options.replicas ?? replicas,
+    entryBytesMax: options.entryBytesMax ?? entryBytesMax,
+    backpointers,
+  };
 }
 
 /** Throws ERR_INVALID_ARGUMENT if the limit was lowered to far less than the store contains. */

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
 import { DiskFolder } from './disk-folder.ts';
-import { type Folder, writeFully } from './file-system.ts';
+import { writeFully } from './file-system.ts';
 import { directoryError } from './store-directory.ts';
 
 const NAME = 'moved-to-etcd.json';
@@ -89,7 +89,7 @@ function writeMove(directory: string, move: Move): void {
   folder.sync();
 }
 
-export function checkNotMoved(folder: Folder, directory: string): void {
+export function checkNotMoved(folder: DiskFolder, directory: string): void {
   const move = readMove(folder);
   if (move === undefined) return;
   const text = 'the store has moved to etcd, or was about to';
@@ -99,8 +99,8 @@ export function checkNotMoved(folder: Folder, directory: string): void {
   );
 }
 
-function readMove(folder: Folder): Move | undefined {
-  const file = folder.open(NAME);
+function readMove(folder: DiskFolder): Move | undefined {
+  const file = folder.open(NAME, 'r');
   if (file === undefined) return undefined;
   const bytes = new Uint8Array(file.size());
   file.read(bytes, 0);

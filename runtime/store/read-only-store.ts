@@ -4,7 +4,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { openSync, unlinkSync } from 'node:fs';
+import { fstatSync, openSync, unlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { LogMemory } from '../../actors/log-memory.ts';
@@ -25,7 +25,7 @@ import type { OpenFile, ReadableFile } from './file-system.ts';
 import { listProcesses } from './process-files.ts';
 import type { StoreEnd } from './segment-writer.ts';
 import { segmentOffset } from './segments.ts';
-import { copyStore, type StoreCopy } from './store-copy.ts';
+import { copyStore, copyStoreInSlices, type StoreCopy } from './store-copy.ts';
 import { directoryError } from './store-directory.ts';
 import { STORE_NAME } from './store-file.ts';
 import { type StoreContents, StoreScanner, type StoreVisitor } from './store-scanner.ts';
@@ -95,9 +95,18 @@ export class ReadOnlyStore implements Disposable {
     return copyStore({ file: this.#counted(this.#file), shape: this.shape }, target);
   }
 
-  /** Copies the store to a temporary file, which fill() then reads instead. Throws like copyStore(). */
-  switchToCopy(): void {
-    this.#copy = writeTemporaryCopy('an open store', (file) => this.copyTo(file));
+  /** Copies the store to a temporary file, which fill() then reads instead. See copyStoreInSlices(). */
+  async switchToCopy(signal?: AbortSignal): Promise<void> {
+    const source = { file: this.#counted(this.#file), shape: this.shape };
+    const copy = (file: OpenFile): Promise<StoreCopy> => copyStoreInSlices(source, file, signal);
+    this.#copy = await writeTemporaryCopy('an open store', copy);
+    // Windows cannot replace or delete a file that is open.
+    if (this.#ownsFile) this.#file.close();
+  }
+
+  /** The modification time of the file that fill() reads. */
+  get modifiedMs(): number {
+    return fstatSync((this.#copy?.file ?? this.#file).descriptor ?? -1).mtimeMs;
   }
 
   /** Returns the file offset at which the last batch ends, or undefined if there is no batch. */
@@ -170,11 +179,14 @@ export async function isInUse(directory: string): Promise<boolean> {
  * Calls `write` with a new temporary file, which the caller closes unless `write` throws.
  * @param what Names the store that is copied, for the message of a system error.
  */
-export function writeTemporaryCopy<T>(what: string, write: (file: OpenFile) => T): T {
+export async function writeTemporaryCopy<T>(
+  what: string,
+  write: (file: OpenFile) => T | Promise<T>,
+): Promise<T> {
   let file: OpenFile | undefined;
   try {
     file = createUnnamedFile();
-    return write(file);
+    return await write(file);
   } catch (error) {
     file?.close();
     if (error instanceof TangoError || !(error as NodeJS.ErrnoException).code) throw error;

@@ -8,8 +8,11 @@
  */
 
 import { randomInt } from 'node:crypto';
+import { checkSignal } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
+import { performance } from '../../shared-memory/real-time.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
+import { yieldToEventLoop } from '../log/abort.ts';
 import { BatchCursor, type BatchVisitor } from './batch-cursor.ts';
 import { type OpenFile, writeFully } from './file-system.ts';
 import { segmentsFrom, withoutOriginals } from './segment-list.ts';
@@ -23,6 +26,8 @@ import { damagedError, encodeShape, ID_END } from './store-shape.ts';
 const ATTEMPTS_MAX = 100;
 /** Damage is reported once this many consecutive attempts have failed at the same position. */
 const REPEATS_MAX = 3;
+/** Longer than the time slice of a writer in the same thread, which must not overtake the copy. */
+const SLICE_MS = 10;
 
 export interface StoreCopy extends StoreFile {
   /** What the source contained at the moment that the copy shows. */
@@ -35,6 +40,28 @@ export interface StoreCopy extends StoreFile {
  * with the offset in `source`, ERR_TRIMMED if the writers overtake every attempt, and system errors.
  */
 export function copyStore(source: StoreFile, target: OpenFile): StoreCopy {
+  for (const steps = copySteps(source, target); ; ) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
+
+/** Like copyStore(), but lets the event loop run. Rejects with ERR_ABORTED if the signal is aborted. */
+export async function copyStoreInSlices(
+  source: StoreFile,
+  target: OpenFile,
+  signal?: AbortSignal,
+): Promise<StoreCopy> {
+  for (const steps = copySteps(source, target); ; await yieldToEventLoop()) {
+    checkSignal(signal);
+    for (const endMs = performance.now() + SLICE_MS; performance.now() < endMs; ) {
+      const step = steps.next();
+      if (step.done) return step.value;
+    }
+  }
+}
+
+function* copySteps(source: StoreFile, target: OpenFile): Generator<void, StoreCopy> {
   const shape = { ...source.shape, id: randomInt(ID_END) };
   let [lastFailure, repeats] = ['', 0];
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -46,7 +73,7 @@ export function copyStore(source: StoreFile, target: OpenFile): StoreCopy {
     try {
       contents = new StoreScanner(source.file, STORE_NAME, source.shape).scan();
       rewriter.begin(contents.end.trimMark);
-      if (contents.end.number > 0) copyBatches(cursor, contents, rewriter);
+      if (contents.end.number > 0) yield* copyBatches(cursor, contents, rewriter);
       // The grant window is 0 because the copy has never granted a position beyond its end.
       rewriter.end({ ...contents, window: 0 });
       return { file: target, shape, source: contents };
@@ -68,7 +95,11 @@ export function copyStore(source: StoreFile, target: OpenFile): StoreCopy {
 }
 
 /** Throws ERR_CORRUPT if a batch is invalid or missing, for whatever reason. */
-function copyBatches(cursor: BatchCursor, { end }: StoreContents, rewriter: StoreRewriter): void {
+function* copyBatches(
+  cursor: BatchCursor,
+  { end }: StoreContents,
+  rewriter: StoreRewriter,
+): Generator<void> {
   const started = withoutOriginals(cursor.segments.read());
   const [oldest] = segmentsFrom(
     started.filter(({ number }) => number <= end.number),
@@ -97,7 +128,7 @@ function copyBatches(cursor: BatchCursor, { end }: StoreContents, rewriter: Stor
     },
   };
   try {
-    while (copied.number < end.number && !cursor.advance(visitor));
+    while (copied.number < end.number && !cursor.advance(visitor)) yield;
   } catch (error) {
     throw error instanceof StoreReplaced ? missing() : error;
   }

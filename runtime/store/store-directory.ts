@@ -12,7 +12,7 @@ import {
   noSpaceError,
   tryJoinDirectory,
 } from './directory-lock.ts';
-import { DiskFolder, makeFolder } from './disk-folder.ts';
+import { DiskFolder, makeFolder, unlessMissing } from './disk-folder.ts';
 import { isFull } from './file-system.ts';
 import { succeeds } from './side-files.ts';
 import { NEW_NAME, STORE_NAME } from './store-file.ts';
@@ -26,6 +26,24 @@ export interface StoreDirectory {
 
 export function hasStore(directory: string): boolean {
   return existsSync(join(directory, STORE_NAME));
+}
+
+/** Throws ERR_NO_STORE if the directory has no store, and ERR_INVALID_ARGUMENT if it is not accessible. */
+export function checkHasStore(directory: string): void {
+  const path = resolve(directory);
+  try {
+    if (unlessMissing(() => statSync(join(path, STORE_NAME)))?.isFile()) return;
+  } catch (error) {
+    throw directoryError(path, error);
+  }
+  const text = `there is no such directory, or no store in it: directory=${path}`;
+  throw new TangoError('ERR_NO_STORE', `${text}; check the path`);
+}
+
+/** Throws ERR_INVALID_ARGUMENT if the directory has a store. */
+export function checkHasNoStore(path: string): void {
+  const text = 'the directory already contains a store; choose an empty directory';
+  if (hasStore(path)) throw directoryError(path, new Error(text));
 }
 
 /**

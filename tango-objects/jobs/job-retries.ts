@@ -13,6 +13,7 @@ const PERMANENT_CODES: ReadonlySet<string> = new Set([
   'ERR_DROPPED',
   'ERR_ENTRY_TOO_LARGE',
   'ERR_INVALID_ARGUMENT',
+  'ERR_READ_ONLY',
   'ERR_UNSUPPORTED',
 ]);
 

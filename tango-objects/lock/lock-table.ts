@@ -339,7 +339,8 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
    * shows that the request was rejected.
    */
   async #abandon(request: OwnRequest, error: unknown): Promise<void> {
-    if (isFull(error) || (error as TangoError).code === 'ERR_INVALID_ARGUMENT') return;
+    const { code } = error as TangoError;
+    if (isFull(error) || code === 'ERR_INVALID_ARGUMENT' || code === 'ERR_READ_ONLY') return;
     this.#abandoned.set(request.number, request);
     await this.#giveUp(request).catch(() => {});
   }

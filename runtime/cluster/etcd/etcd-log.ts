@@ -4,13 +4,7 @@ import { Conditions } from '../../../actors/conditions.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Position } from '../../log/log-entry.ts';
 import { closedError } from '../../log/open-state.ts';
-import type {
-  ClusterListener,
-  ClusterLog,
-  ClusterShape,
-  GivenSizes,
-  OwnBatch,
-} from '../cluster-log.ts';
+import type { ClusterListener, ClusterLog, ClusterShape, OwnBatch } from '../cluster-log.ts';
 import { Appender } from './appender.ts';
 import type { LogEnd } from './catch-up.ts';
 import { CopiedLog } from './copied-log.ts';
@@ -20,7 +14,13 @@ import { checkEtcdOptions, type EtcdOptions } from './etcd-options.ts';
 import { EtcdWatcher } from './etcd-watcher.ts';
 import { FORMAT } from './log-keys.ts';
 import { Membership, reserveProcessNumber } from './membership.ts';
-import { checkVersion, openPrefix, readMeta, type ShapeCheck } from './prefix.ts';
+import {
+  checkVersion,
+  type GivenOptions,
+  openPrefix,
+  readMeta,
+  type ShapeCheck,
+} from './prefix.ts';
 import { Trimmer } from './trimmer.ts';
 
 /** By default etcd accepts requests of up to 1.5 MiB. Part of that is left for keys and comparisons. */
@@ -52,7 +52,7 @@ export interface Joined {
 export function joinCluster(
   { etcd, sessionTimeoutMs }: ClusterOptions,
   initialShape: ClusterShape,
-  given: GivenSizes = initialShape,
+  given: GivenOptions = initialShape,
   check: ShapeCheck = () => {},
 ): Promise<Joined> {
   return withClient(etcd, async (client) => {

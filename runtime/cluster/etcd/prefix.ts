@@ -43,6 +43,9 @@ export async function checkVersion(client: EtcdClient): Promise<void> {
   throw new TangoError('ERR_UNSUPPORTED', text);
 }
 
+/** The options of open() that the prefix must satisfy. */
+export type GivenOptions = GivenSizes & { readonly create?: boolean | undefined };
+
 interface StoredMeta {
   readonly format: number;
   readonly shape: ClusterShape;
@@ -63,12 +66,16 @@ export type ShapeCheck = (shape: ClusterShape, willChange: boolean) => void;
 export async function openPrefix(
   client: EtcdClient,
   initialShape: ClusterShape,
-  given: GivenSizes,
+  given: GivenOptions,
   check: ShapeCheck,
 ): Promise<ClusterShape> {
   const { entryBytesMax, logBytes, backpointers, chains = 1 } = initialShape;
   let meta = await readMeta(client, given);
   if (meta === undefined) {
+    if (given.create === false) {
+      const text = `there is no log in etcd under this prefix: prefix=${client.keys.prefix}`;
+      throw new TangoError('ERR_NO_STORE', `${text}; check etcd.prefix`);
+    }
     const shape = { entryBytesMax, logBytes, backpointers, chains };
     check(shape, true);
     if (await createLog(client, shape)) return shape;

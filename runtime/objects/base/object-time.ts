@@ -32,7 +32,7 @@ export interface RunningTransaction {
 export interface ObjectTime {
   /** The running transaction of this log, or undefined if there is none. */
   readonly body: RunningTransaction | undefined;
-  /** True if the running transaction is read-only. */
+  /** True if the running transaction, or the whole log, is read-only. */
   readonly isReadOnly: boolean;
   /**
    * Returns Date.now(). In a transaction, it returns the time at which the attempt started. Inside apply() it

@@ -102,7 +102,8 @@ export class Sessions {
 
   /** Registers an object in which sessions hold something, so that it is notified when they end. */
   watch(holder: SessionHolder): void {
-    if (this.#isClosed) return;
+    // A read-only log shows the sessions as they are stored, because it cannot tell which of them are alive.
+    if (this.#isClosed || this.#memory.capabilities.isReadOnly) return;
     this.#holders.add(holder);
     this.#begin();
   }

@@ -1,0 +1,73 @@
+/**
+ * The views of a log that was opened with `readOnly: true`. They reject every change. No sweep can append the
+ * deletion of their due entries, so each view applies those deletions to itself. Views may then differ
+ * between threads, which is harmless because none of them plays another entry or writes a checkpoint.
+ */
+
+import { clockMs } from '../../../common/dates.ts';
+import type { ObjectBinding, ObjectPlayer } from '../base/object-binding.ts';
+import { HIDDEN_TYPES } from '../base/object-type.ts';
+import type { ThreadBasics } from '../playback/thread-context.ts';
+import {
+  type Position,
+  type Procedure,
+  readOnlyError,
+  TimeSlice,
+  timeSliced,
+} from '../records/log.ts';
+
+const DELETIONS_PER_STEP = 512;
+
+/** Returns a binding that reads like `binding`, and rejects changes with ERR_READ_ONLY. */
+export function readOnlyBinding(
+  binding: ObjectBinding,
+  { openState, playback }: ThreadBasics,
+): ObjectBinding {
+  const { id, name, time } = binding;
+  /** No entry of the view becomes due before this time. */
+  let nextDeadline = Number.NEGATIVE_INFINITY;
+  const throwReadOnly = (): never => {
+    openState.check();
+    throw readOnlyError(HIDDEN_TYPES.has(name) ? undefined : name);
+  };
+  return {
+    ...binding,
+    read: (key) => {
+      binding.read(key);
+      if (nextDeadline === Number.POSITIVE_INFINITY || time === undefined) return;
+      // In a transaction the time is fixed, so only its first read of the view deletes anything.
+      const now = time.now();
+      if (now < nextDeadline) return;
+      // The player is missing while the view is being replayed.
+      const player = playback.players.get(id) as ObjectPlayer | undefined;
+      if (player === undefined) return;
+      while (deleteSomeDue(player, now, playback.position));
+      nextDeadline = player.nextDeadline?.() ?? Number.POSITIVE_INFINITY;
+    },
+    change: () => timeSliced(new Promise<never>(throwReadOnly)),
+    changeSync: throwReadOnly,
+  };
+}
+
+/** Deletes the due entries of a new view in time slices, so that its first read does not block for long. */
+export function* deleteAllDue(
+  player: ObjectPlayer,
+  { client, openState, playback }: ThreadBasics,
+): Procedure<void> {
+  const [now, timeSlice] = [clockMs(), new TimeSlice(client.context)];
+  while (deleteSomeDue(player, now, playback.position)) {
+    if (timeSlice.isOver()) yield* timeSlice.next();
+    openState.check();
+  }
+}
+
+/** Returns true if it has made progress, so that more entries may be due. */
+function deleteSomeDue(player: ObjectPlayer, now: number, position: Position): boolean {
+  if (player.failure() !== undefined) return false;
+  const [deadline = Number.POSITIVE_INFINITY, count] = [player.nextDeadline?.(), player.count?.()];
+  if (deadline > now) return false;
+  const at = { position, from: position, index: 0, update: 0 };
+  for (const update of player.dueUpdates?.(now, DELETIONS_PER_STEP) ?? []) player.apply(update, at);
+  // A repeating job outlives its result, so the count alone does not show progress.
+  return player.count?.() !== count || player.nextDeadline?.() !== deadline;
+}
