@@ -68,6 +68,13 @@ for (let format = 1; format <= FORMAT; format++) {
     assert.is(await exported(directory), lines);
     assert.match(await verifyStore(directory), /^ok: /);
     assert.is((await inspectStore(directory)).format, format);
+    {
+      await using reader = await open({ directory, readOnly: true });
+      let text = '';
+      for await (const line of reader.export()) text += line;
+      assert.is(elementsOf(text), lines);
+      assert.match((await reader.map<string, string>('map')).get('large')!, /^x+\d+$/);
+    }
     assert.equal(digestsIn(directory), before, 'tools that read a store do not change it');
 
     const tango = await open({ directory });

@@ -26,8 +26,8 @@ shell.before.each(async () => {
   await inStore(directory, async (tango) => (await tango.map('users')).set('ann', 1));
 });
 
-function startShell() {
-  const child = spawn(process.execPath, [CLI, 'shell', directory]);
+function startShell(...flags: string[]) {
+  const child = spawn(process.execPath, [CLI, 'shell', directory, ...flags]);
   const output = { out: '', err: '' };
   child.stdout.on('data', (text) => (output.out += text));
   child.stderr.on('data', (text) => (output.err += text));
@@ -74,7 +74,19 @@ inLongRun(shell)('joins a shared store, and stops at the first error', async () 
 shell('rejects a store that is open without `processes`', async () => {
   const { code, err } = await inStore(directory, () => runShell());
   assert.is(code, 1);
-  assert.match(err, /^ERR_LOCKED: .*`processes: true` in every process; .* tangolog backup\n$/);
+  assert.match(err, /^ERR_LOCKED: .*`processes: true` in every process; .* --read-only\n$/);
+});
+
+shell('with --read-only, reads an open store and rejects a change', async () => {
+  const { code, out } = await inStore(directory, () => {
+    const { child, result } = startShell('--read-only');
+    child.stdin.end(
+      "const users = await tango.map('users')\nusers.get('ann')\nawait users.clear()",
+    );
+    return result;
+  });
+  assert.is(code, 1);
+  assert.match(out, /^1\nUncaught.*ERR_READ_ONLY/s);
 });
 
 inLongRun(shell)('fails if the input is incomplete', async () => {

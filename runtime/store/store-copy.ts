@@ -10,7 +10,6 @@
 import { randomInt } from 'node:crypto';
 import { checkSignal } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { performance } from '../../shared-memory/real-time.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { yieldToEventLoop } from '../log/abort.ts';
 import { BatchCursor, type BatchVisitor } from './batch-cursor.ts';
@@ -26,8 +25,8 @@ import { damagedError, encodeShape, ID_END } from './store-shape.ts';
 const ATTEMPTS_MAX = 100;
 /** Damage is reported once this many consecutive attempts have failed at the same position. */
 const REPEATS_MAX = 3;
-/** Longer than the time slice of a writer in the same thread, which must not overtake the copy. */
-const SLICE_MS = 10;
+/** A step copies about 512 KiB. A slice must copy more than a writer in this thread appends in one tick. */
+const STEPS_PER_SLICE = 8;
 
 export interface StoreCopy extends StoreFile {
   /** What the source contained at the moment that the copy shows. */
@@ -54,7 +53,7 @@ export async function copyStoreInSlices(
 ): Promise<StoreCopy> {
   for (const steps = copySteps(source, target); ; await yieldToEventLoop()) {
     checkSignal(signal);
-    for (const endMs = performance.now() + SLICE_MS; performance.now() < endMs; ) {
+    for (let count = 0; count < STEPS_PER_SLICE; count++) {
       const step = steps.next();
       if (step.done) return step.value;
     }

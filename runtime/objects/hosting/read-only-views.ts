@@ -4,7 +4,6 @@
  * between threads, which is harmless because none of them plays another entry or writes a checkpoint.
  */
 
-import { clockMs } from '../../../common/dates.ts';
 import type { ObjectBinding, ObjectPlayer } from '../base/object-binding.ts';
 import { HIDDEN_TYPES } from '../base/object-type.ts';
 import type { ThreadBasics } from '../playback/thread-context.ts';
@@ -52,9 +51,10 @@ export function readOnlyBinding(
 /** Deletes the due entries of a new view in time slices, so that its first read does not block for long. */
 export function* deleteAllDue(
   player: ObjectPlayer,
+  now: number,
   { client, openState, playback }: ThreadBasics,
 ): Procedure<void> {
-  const [now, timeSlice] = [clockMs(), new TimeSlice(client.context)];
+  const timeSlice = new TimeSlice(client.context);
   while (deleteSomeDue(player, now, playback.position)) {
     if (timeSlice.isOver()) yield* timeSlice.next();
     openState.check();

@@ -220,4 +220,17 @@ inLongRun(inEtcd)('a lock held in a backup is not attributed to a new process', 
   await Promise.all([lost.close(), next.close()]);
 });
 
+inEtcd('with create: false, needs a log or a store to move', async () => {
+  const [etcd, directory] = [await newPrefix(), temporaryDirectory()];
+  const options = { ...SMALL, etcd, create: false };
+  assert.is(await codeOf(open(options)), 'ERR_NO_STORE');
+  assert.is(await codeOf(open({ ...options, directory })), 'ERR_NO_STORE');
+  {
+    await using store = await open({ ...SMALL, directory });
+    await (await store.counter('n')).add(7);
+  }
+  await using moved = await open({ ...options, directory });
+  assert.is((await moved.counter('n')).value, 7);
+});
+
 moves.run();
