@@ -10,6 +10,7 @@ export {
   TangoError,
   type TangoErrorCode,
   type TangoErrorDetails,
+  type TangoErrorOutcome,
 } from './common/tango-error.ts';
 export type { EtcdOptions } from './runtime/cluster/etcd/etcd-options.ts';
 export type { Dashboard, DashboardOptions } from './runtime/dashboard/dashboard.ts';

@@ -145,7 +145,11 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
         if (done) break;
         deletions.push(map.delete(entry[0]));
       }
-      await Promise.all(deletions);
+      await Promise.all(deletions).catch((error: unknown) => {
+        // Each deletion is a separate change, so other deletions may have succeeded.
+        if (!(error instanceof TangoError)) throw error;
+        throw new TangoError(error.code, error.message, { ...error.toJSON(), outcome: 'unknown' });
+      });
     };
     await this.#access.track(this.#withSyncOption(range, clear));
   }

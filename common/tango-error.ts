@@ -49,8 +49,7 @@ const CODES = [
  * - `ERR_UNSUPPORTED`: The call is not possible in this context or runtime, or the data has a newer format.
  * - `ERR_CLOSED`: The log or pool is closed.
  * - `ERR_ABORTED`: The call's signal was aborted. `cause` is the signal's reason.
- * - `ERR_TIMEOUT`: No reply arrived in time. If `position` is set, the change may be in the log. See
- *   docs/reference/errors.md for all the errors after which a call may have taken effect.
+ * - `ERR_TIMEOUT`: No reply arrived in time. `outcome` says whether the change may be in the log.
  * - `ERR_ACTOR_EXITED`: The threads that served the operation, or the thread of a pool's task, exited.
  *
  * Limits:
@@ -76,7 +75,7 @@ const CODES = [
  * - `ERR_UNWRITTEN`: The position or the ledger entry has not been written.
  * - `ERR_TRIMMED`: The required entries were trimmed, or the ledger was deleted.
  * - `ERR_SEALED`: The ledger is sealed or has another writer, or a reconfiguration of the log timed out.
- *   After such a timeout, if `position` is set, the change may be in the log.
+ *   After such a timeout, `outcome` says whether the change may be in the log.
  * - `ERR_WRITTEN`: Reserved; this version does not use it.
  *
  * Objects and transactions:
@@ -100,6 +99,16 @@ const CODES = [
  */
 export type TangoErrorCode = (typeof CODES)[number];
 
+/**
+ * Whether the call that failed with a {@link TangoError} has taken effect. See docs/reference/errors.md.
+ *
+ * - `'not-applied'`: The call has changed nothing, and never will. It is safe to repeat.
+ * - `'applied'`: The change is in the log and takes effect. Do not repeat it.
+ * - `'unknown'`: The call may have taken effect in whole or in part, may still take effect, or may not be
+ *   durable. Read the state before you repeat it.
+ */
+export type TangoErrorOutcome = 'not-applied' | 'applied' | 'unknown';
+
 const FIELDS = ['position', 'epoch', 'object', 'key', 'index', 'positions'] as const;
 
 /** Optional context that says what a {@link TangoError} refers to. A field is absent if it does not apply. */
@@ -116,6 +125,11 @@ export interface TangoErrorDetails {
   readonly index?: number;
   /** The positions of the leading payloads that a failed `appendMany` has appended. */
   readonly positions?: readonly number[];
+  /**
+   * Whether the failed call has taken effect.
+   * @default `'not-applied'`
+   */
+  readonly outcome?: TangoErrorOutcome;
   /** The underlying error, or the reason of an aborted signal. */
   readonly cause?: unknown;
 }
@@ -144,6 +158,11 @@ export class TangoError extends Error {
   override readonly name = 'TangoError';
   /** Identifies the kind of error. Codes are stable across releases, while messages may change. */
   readonly code: TangoErrorCode;
+  /**
+   * Whether the failed call has taken effect: `'not-applied'`, `'applied'` or `'unknown'`. The default,
+   * `'not-applied'`, is inherited from the prototype, and {@link toJSON} omits it.
+   */
+  declare readonly outcome: TangoErrorOutcome;
   // The optional fields use `declare`, so that a field without a value is absent instead of undefined.
 
   /** The log position that the error refers to, if any. */
@@ -164,6 +183,10 @@ export class TangoError extends Error {
 
   static {
     setClassName(TangoError, 'TangoError');
+    Object.defineProperty(TangoError.prototype, 'outcome', {
+      value: 'not-applied',
+      writable: true,
+    });
   }
 
   /**
@@ -176,7 +199,7 @@ export class TangoError extends Error {
   constructor(code: TangoErrorCode, message: string, details: TangoErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
-    Object.assign(this, pickDefined(details, FIELDS));
+    Object.assign(this, pickDefined(details, FIELDS), outcomeField(details));
     this.stack = (stackOf(this) ?? `: ${message}`).replace(/^[^\n:]*/, () =>
       stackHeader(code, details),
     );
@@ -188,7 +211,8 @@ export class TangoError extends Error {
    */
   toJSON(): PlainTangoError {
     const { code, message } = this;
-    return { code, message, ...pickDefined<PlainTangoError>(this, ['stack', ...FIELDS, 'cause']) };
+    const details = pickDefined<PlainTangoError>(this, ['stack', ...FIELDS, 'cause']);
+    return { code, message, ...details, ...outcomeField(this) };
   }
 
   /**
@@ -197,8 +221,8 @@ export class TangoError extends Error {
    * 256 characters.
    *
    * @param value A TangoError, the result of its `toJSON()`, or a structured clone of it.
-   * @returns The restored error. For any other value, a new error with the code `ERR_ACTOR_EXITED` and that
-   *   value as its `cause`.
+   * @returns The restored error. For any other value, a new error with the code `ERR_ACTOR_EXITED`, the
+   *   outcome `'unknown'`, and that value as its `cause`.
    * @example
    * ```js
    * const sent = structuredClone(new TangoError('ERR_TRIMMED', 'the entry was trimmed', { position: 7 }));
@@ -216,8 +240,33 @@ export class TangoError extends Error {
     const clone = fromClone(value);
     if (clone !== undefined) return clone;
     const text = isError(value) ? value.message : String(value);
-    return new TangoError('ERR_ACTOR_EXITED', text, { cause: value });
+    return new TangoError('ERR_ACTOR_EXITED', text, { cause: value, outcome: 'unknown' });
   }
+}
+
+/**
+ * Returns a TangoError like `error` with the outcome 'unknown', and any other value unchanged. The result is
+ * a copy with the same class, fields and stack frames, because several calls may share one error.
+ */
+export function withUnknownOutcome<E>(error: E): E {
+  if (!(error instanceof TangoError) || error.outcome === 'unknown') return error;
+  const { stack: _stack, outcome: _outcome, ...fields } = Object.getOwnPropertyDescriptors(error);
+  const copy = new TangoError(error.code, error.message, { outcome: 'unknown' });
+  Object.defineProperties(copy, fields);
+  const stack = stackOf(error) ?? '';
+  const rest = STACK_HEADER.test(stack) ? stack.replace(STACK_HEADER, '') : ` ${error.message}`;
+  copy.stack = `${stackHeader(error.code, copy)}:${rest}`;
+  return Object.setPrototypeOf(copy, Object.getPrototypeOf(error));
+}
+
+/** A rejection handler for a step that may fail after it has taken effect. See withUnknownOutcome(). */
+export function rethrowAsUnknown(error: unknown): never {
+  throw withUnknownOutcome(error);
+}
+
+/** Returns true for a TangoError whose call has taken effect, or may have. */
+export function mayBeApplied(error: unknown): boolean {
+  return error instanceof TangoError && error.outcome !== 'not-applied';
 }
 
 /**
@@ -263,8 +312,14 @@ export function setClassName(named: object, name: string): void {
 function stackHeader(code: TangoErrorCode, details: TangoErrorDetails): string {
   const { position, epoch, object, index } = details;
   const key = isShortKey(details.key) ? details.key : undefined;
-  const known = JSON.stringify({ position, epoch, object, key, index });
+  const known = JSON.stringify({ position, epoch, object, key, index, ...outcomeField(details) });
   return known === '{}' ? `TangoError [${code}]` : `TangoError [${code}] ${encodeURI(known)}`;
+}
+
+/** Returns `{ outcome }`, or no field for the default. An unrecognized outcome counts as 'unknown'. */
+function outcomeField({ outcome = 'not-applied' }: TangoErrorDetails): TangoErrorDetails {
+  if (outcome === 'not-applied') return {};
+  return { outcome: outcome === 'applied' ? outcome : 'unknown' };
 }
 
 /** Returns true if the key can be represented in JSON and is short enough for a line of a stack. */

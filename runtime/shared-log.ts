@@ -20,7 +20,7 @@ import {
 } from './log/log-entry.ts';
 import type { MailboxLink } from './log/mailbox-link.ts';
 import type { OpenState } from './log/open-state.ts';
-import type { Procedure } from './log/procedure.ts';
+import { type Procedure, unknownIfFailed } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwrittenError } from './log/read.ts';
 import { trimBelow, trimEntry } from './log/requested-trim.ts';
 import { StreamReader } from './log/stream-reader.ts';
@@ -89,9 +89,8 @@ export class SharedLog {
    * `durability: 'commit'`, it also waits until the entry is durable. In a log in etcd, it waits until etcd
    * has stored the entry.
    *
-   * After `ERR_TIMEOUT`, `ERR_ACTOR_EXITED` or `ERR_SEALED` with a `position`, the entry may or may not be in
-   * the log: read that position to find out. docs/reference/errors.md lists all the errors after which the
-   * outcome is unknown.
+   * After an error whose `outcome` is `'unknown'`, the entry may or may not be in the log. If the error has a
+   * `position`, read that position to find out. See docs/reference/errors.md.
    *
    * @param payload At most `entryBytesMax` bytes. They are copied before the call returns.
    * @returns The position of the entry.
@@ -130,7 +129,7 @@ export class SharedLog {
       });
       this.#link.kick();
       return this.#link.timeSliced(
-        signal === undefined ? appended : unlessAborted(appended, signal),
+        signal === undefined ? appended : unlessAborted(appended, signal, /* isChange */ true),
       );
     } catch (error) {
       return timeSliced(Promise.reject(error));
@@ -275,13 +274,13 @@ export class SharedLog {
    */
   fill(position: Position): Promise<LogEntry> {
     return runTimeSliced(async () =>
-      toPublicEntry(await this.#run(this.#belowTail(position, decidePosition))),
+      toPublicEntry(await this.#run(unknownIfFailed(this.#belowTail(position, decidePosition)))),
     );
   }
 
   /** Decides the contents of a position, and blocks the thread until that is done. See {@link fill}. */
   fillSync(position: Position): LogEntry {
-    return toPublicEntry(this.#runSync(this.#belowTail(position, decidePosition)));
+    return toPublicEntry(this.#runSync(unknownIfFailed(this.#belowTail(position, decidePosition))));
   }
 
   /**
@@ -434,7 +433,8 @@ export class SharedLog {
     return runTimeSliced(async () => {
       this.#openState.checkWritable();
       checkChange(this.#link.client, change);
-      return structuredClone(await this.#run(applyProjectionChange(this.#link.client, change)));
+      const procedure = unknownIfFailed(applyProjectionChange(this.#link.client, change));
+      return structuredClone(await this.#run(procedure));
     });
   }
 
@@ -472,7 +472,7 @@ export class SharedLog {
       const result = this.#openState.run(
         appended.finally(() => outcome.isSettled() && pending.end()),
       );
-      return await unlessAborted(result, options.signal);
+      return await unlessAborted(result, options.signal, /* isChange */ true);
     } catch (error) {
       throw withProgress(error, many.positions);
     }

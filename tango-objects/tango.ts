@@ -6,7 +6,7 @@
 import { checkKeys, invalid } from '../common/arguments.ts';
 import { warnOfOptions } from '../common/ignored-arguments.ts';
 import { throwIfDeno } from '../common/other-runtimes.ts';
-import { setClassName, TangoError } from '../common/tango-error.ts';
+import { setClassName, TangoError, withUnknownOutcome } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
 import type { FeedIterable } from '../runtime/log/feed.ts';
@@ -318,6 +318,7 @@ export class Tango extends RuntimeTango {
    * A step is identified by its index, so only ever append to the array. If a step throws, the call rejects
    * with that error. If it throws or its thread exits, its changes so far remain, and the next caller runs it
    * again from the start. A step's changes are durable once it is complete, whatever their `durability`.
+   * A `TangoError` from a step is copied, and the copy has the `outcome` `'unknown'`.
    *
    * Later steps and the program may open a step's objects with other options or a newer class. The instance
    * that the step opened then fails with `ERR_CLOSED`.
@@ -490,7 +491,9 @@ export class Tango extends RuntimeTango {
  * ```
  */
 export function open(options: OpenOptions = {}): Promise<Tango> {
-  return inRootContext(() => openAs(Tango, options));
+  return inRootContext(() => openAs(Tango, options)).catch((error: unknown) => {
+    throw mayHaveChangedLog(error, options) ? withUnknownOutcome(error) : error;
+  });
 }
 
 /**
@@ -512,4 +515,13 @@ export function open(options: OpenOptions = {}): Promise<Tango> {
  */
 export function attach(handle: TangoHandle, options?: AttachOptions): Promise<Tango> {
   return inRootContext(() => attachAs(Tango, handle, options));
+}
+
+/** Returns whether an open() that has failed with `error` may have created, upgraded or migrated its log. */
+function mayHaveChangedLog(error: unknown, options: OpenOptions | null): boolean {
+  if (!(error instanceof TangoError) || error.code === 'ERR_ABORTED') return false;
+  if (error.code === 'ERR_DISK_FULL' || error.code === 'ERR_DISK_FAILED') return true;
+  if (options?.etcd === undefined) return false;
+  // The options are validated before the log in etcd changes, and once more after a migration.
+  return error.code !== 'ERR_INVALID_ARGUMENT' || options.directory !== undefined;
 }

@@ -260,7 +260,11 @@ export class BatchSender {
   #withPosition(error: unknown): unknown {
     if (!(error instanceof TangoError) || error.code !== 'ERR_TIMEOUT') return error;
     const { code, message, cause } = error;
-    return new TangoError(code, message, { cause, position: this.#client.tail() });
+    return new TangoError(code, message, {
+      cause,
+      position: this.#client.tail(),
+      outcome: 'unknown',
+    });
   }
 
   #fail(batch: Batch, error: unknown): void {

@@ -208,7 +208,7 @@ function errorOf({ outcome, extra }: Answer, position: Position): TangoError {
     return new TangoError('ERR_TIMEOUT', text);
   }
   const text = "the gateway's thread died, and the entry may or may not be in the log";
-  return new TangoError('ERR_ACTOR_EXITED', text, { position });
+  return new TangoError('ERR_ACTOR_EXITED', text, { position, outcome: 'unknown' });
 }
 
 const BYTES_MAX = 4 * EXTRA_WORDS_MAX;
@@ -219,12 +219,12 @@ interface EncodedError extends Omit<PlainTangoError, 'cause'> {
 
 /**
  * Encodes an error as JSON in `extra`, the variable-length part of a message. Only the code, the message,
- * the position, and the code and message of the cause are preserved.
+ * the position, the outcome, and the code and message of the cause are preserved.
  *
  * Writes the error into `extra`, and returns the number of words used. Long messages are truncated to fit.
  */
 export function encodeError(error: unknown, extra: Int32Array): number {
-  const { code, message, position, cause } = TangoError.from(error);
+  const { code, message, position, outcome, cause } = TangoError.from(error).toJSON();
   let bytes: Uint8Array;
   let length = BYTES_MAX;
   do {
@@ -235,6 +235,7 @@ export function encodeError(error: unknown, extra: Int32Array): number {
       code,
       message: truncate(message),
       position,
+      outcome,
       cause: causeError && { code: causeError.code, message: truncate(causeError.message) },
     };
     bytes = new TextEncoder().encode(JSON.stringify(encoded));
@@ -249,10 +250,14 @@ export function encodeError(error: unknown, extra: Int32Array): number {
 
 export function decodeError(extra: Int32Array): TangoError {
   const bytes = new Uint8Array(extra.slice().buffer);
-  const { code, message, position, cause } = JSON.parse(
-    new TextDecoder().decode(bytes),
-  ) as EncodedError;
-  const details = position === undefined ? {} : { position };
+  const {
+    code,
+    message,
+    position,
+    outcome = 'not-applied',
+    cause,
+  } = JSON.parse(new TextDecoder().decode(bytes)) as EncodedError;
+  const details = position === undefined ? { outcome } : { position, outcome };
   if (cause === undefined) return new TangoError(code, message, details);
   const causeError = new Error(cause.message);
   if (cause.code !== undefined) Object.assign(causeError, { code: cause.code });

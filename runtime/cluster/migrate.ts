@@ -13,7 +13,7 @@ import { randomUUID } from 'node:crypto';
 import { footprintMax, type LogMemory, limitOf, unitSizesFor } from '../../actors/log-memory.ts';
 import { NO_SEQUENCER } from '../../actors/projection.ts';
 import { invalid } from '../../common/arguments.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { processOf } from '../../shared-memory/process-table.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -154,7 +154,7 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMo
       // etcd whether the copy has become the log.
       if (!threads.closed()) marker?.cancel();
       sequencer.unlock();
-      throw error;
+      throw threads.closed() ? withUnknownOutcome(error) : error;
     }
   } finally {
     holds.release(held);

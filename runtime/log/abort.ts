@@ -1,7 +1,7 @@
 /** Helpers for waits that an AbortSignal can cancel. */
 
 import { abortedError } from '../../common/arguments.ts';
-import { withCaller } from '../../common/tango-error.ts';
+import { withCaller, withUnknownOutcome } from '../../common/tango-error.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 import { inNextSlice } from './tick-slices.ts';
 
@@ -42,15 +42,21 @@ function listen(signal: AbortSignal) {
  * Settles like `result`, or rejects with ERR_ABORTED as soon as the signal is aborted. The operation itself
  * is not cancelled, and its result is ignored. A signal that is aborted already has no effect, so the caller
  * must check for that first.
+ *
+ * @param isChange Whether the operation is a change, whose outcome is then unknown after an abort.
  */
 export async function unlessAborted<T>(
   result: Promise<T>,
   signal: AbortSignal | undefined,
+  isChange = false,
 ): Promise<T> {
   if (signal === undefined) return result;
   let stop = (): void => {};
   const aborted = new Promise<never>((_, reject) => {
-    stop = whenAborted(signal, () => reject(abortedError(signal)));
+    stop = whenAborted(signal, () => {
+      const error = abortedError(signal);
+      reject(isChange ? withUnknownOutcome(error) : error);
+    });
   });
   try {
     return await Promise.race([result, aborted]);

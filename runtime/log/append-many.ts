@@ -7,7 +7,7 @@
  *   otherwise      append batches on the fast path, and single entries where it declines
  */
 import { abortedError } from '../../common/arguments.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { mayBeApplied, TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT, EntryKind } from '../../shared-memory/entry-layout.ts';
 import { alignUp } from '../../shared-memory/words.ts';
 import type { OrderedBatchListener } from './append-batch.ts';
@@ -37,6 +37,8 @@ export class AppendMany implements OrderedBatchListener {
   #copied = 0;
   #failure: { readonly error: unknown } | undefined;
   #hasEnded = false;
+  /** Whether a payload that is not in `positions` may be in the log. */
+  #isUncertain = false;
 
   /** `payloads` and `streams` must be valid, and now belong to this object. */
   constructor(
@@ -129,6 +131,7 @@ export class AppendMany implements OrderedBatchListener {
     done: (position) => void this.positions.push(position),
     failed: (error) => {
       this.#failure ??= { error };
+      this.#isUncertain ||= mayBeApplied(error);
     },
   };
 
@@ -205,6 +208,7 @@ export class AppendMany implements OrderedBatchListener {
           if (hasPosition(error) === hasPosition(failure) ? i < failedAt : hasPosition(error))
             failure = error;
           failedAt = Math.min(failedAt, i);
+          this.#isUncertain ||= mayBeApplied(error);
           settle();
         },
       });
@@ -225,7 +229,7 @@ export class AppendMany implements OrderedBatchListener {
 
   #fail(error: unknown): void {
     this.#hasEnded = true;
-    this.#completion.failed(error);
+    this.#completion.failed(this.#isUncertain ? withUnknownOutcome(error) : error);
   }
 }
 
@@ -234,7 +238,8 @@ export function withProgress(error: unknown, positions: readonly Position[]): un
   if (!(error instanceof TangoError)) return error;
   // The copy needs a new stack, whose first line carries `index` through a structured clone.
   const details = { ...error.toJSON(), index: positions.length, positions: [...positions] };
-  return new TangoError(error.code, error.message, details);
+  const outcome = positions.length > 0 ? 'unknown' : error.outcome;
+  return new TangoError(error.code, error.message, { ...details, outcome });
 }
 
 function hasPosition(error: unknown): boolean {
@@ -243,9 +248,10 @@ function hasPosition(error: unknown): boolean {
 
 /** Returns an error which says that payloads may be in the log although an earlier payload has failed. */
 function unknownOutcomeError(cause: unknown, position: Position): unknown {
-  if (hasPosition(cause) || (cause !== undefined && !(cause instanceof TangoError))) return cause;
+  if (hasPosition(cause) || (cause !== undefined && !(cause instanceof TangoError)))
+    return withUnknownOutcome(cause);
   const text = `a payload failed, but later payloads may be in the log: position=${position}`;
   const isLasting = cause?.code === 'ERR_ACTOR_EXITED' || cause?.code === 'ERR_DISK_FAILED';
   const code = isLasting ? cause.code : 'ERR_TIMEOUT';
-  return new TangoError(code, text, { position, cause });
+  return new TangoError(code, text, { position, cause, outcome: 'unknown' });
 }

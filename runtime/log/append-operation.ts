@@ -18,6 +18,7 @@ import type { Message } from '../../actors/message.ts';
 import { MESSAGE_HEADER_WORDS } from '../../actors/message-codec.ts';
 import type { Extent } from '../../actors/projection.ts';
 import { APPENDS_PER_TIMED, Counter } from '../../actors/thread-counters.ts';
+import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { ENTRY_ALIGNMENT, EntryKind, payloadOffset } from '../../shared-memory/entry-layout.ts';
 import {
   type EntryHeader,
@@ -207,7 +208,14 @@ export class AppendOperation implements Completion<void> {
   }
 
   failed(error: unknown): void {
-    this.#end()?.failed(error);
+    const reported = this.#mayBeInLogAfter(error) ? withUnknownOutcome(error) : error;
+    this.#end()?.failed(reported);
+  }
+
+  /** An entry with a token may have been written, unless the head of its chain had no slot for it. */
+  #mayBeInLogAfter(error: unknown): boolean {
+    if (!(error instanceof TangoError)) return true;
+    return error.position !== undefined || (this.hasToken && error.code !== 'ERR_LOG_FULL');
   }
 
   #end(): Completion<number> | undefined {

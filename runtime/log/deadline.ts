@@ -156,7 +156,8 @@ export function noSequencerError(): TangoError {
 }
 
 export function interruptedError(): TangoError {
-  return new TangoError('ERR_ACTOR_EXITED', 'the log was closed before the operation completed');
+  const text = 'the log was closed before the operation completed';
+  return new TangoError('ERR_ACTOR_EXITED', text, { outcome: 'unknown' });
 }
 
 export function tooManyStreamsError(): TangoError {

@@ -8,6 +8,7 @@ import { ActorHost } from '../../actors/actor-host.ts';
 import { clientActor } from '../../actors/actor-ids.ts';
 import { hostLookupOf } from '../../actors/placement.ts';
 import { Counter } from '../../actors/thread-counters.ts';
+import { withUnknownOutcome } from '../../common/tango-error.ts';
 import { Idle, type PollTask } from '../../shared-memory/idle.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import {
@@ -267,7 +268,7 @@ export class MailboxLink {
     } finally {
       this.client.isBlocked = wasBlocked;
     }
-    if (this.#left && !done()) throw closedError();
+    if (this.#left && !done()) throw withUnknownOutcome(closedError());
     this.startIdleTimer();
   }
 

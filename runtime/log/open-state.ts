@@ -1,6 +1,6 @@
 /** Tracks whether a thread may still use the log, and translates internal errors for the application. */
 
-import { TangoError, withCaller } from '../../common/tango-error.ts';
+import { TangoError, withCaller, withUnknownOutcome } from '../../common/tango-error.ts';
 import type { ThreadTable } from '../../shared-memory/thread-table.ts';
 import type { Completion } from './deferred.ts';
 import { publish } from './events.ts';
@@ -60,10 +60,11 @@ export class OpenState {
     if (this.#isReadOnly) throw readOnlyError();
   }
 
-  /** Returns the ERR_CLOSED error for a new call, or for a call that is pending when the log closes. */
-  closedError(cause?: unknown): TangoError {
+  /** Returns the ERR_CLOSED error for a new call, or for a call that closing has failed with `cause`. */
+  closedError(cause?: TangoError): TangoError {
     const isAbandoned = this.#hasOwnerEnded && !this.#threads.closed();
-    return new TangoError('ERR_CLOSED', isAbandoned ? ABANDONED : CLOSED, { cause });
+    const outcome = cause?.outcome ?? 'not-applied';
+    return new TangoError('ERR_CLOSED', isAbandoned ? ABANDONED : CLOSED, { cause, outcome });
   }
 
   /**
@@ -135,7 +136,9 @@ export class OpenState {
     if (!(translated instanceof TangoError)) return translated;
     reportCallbacks.get(translated)?.();
     if (translated.code === 'ERR_LOG_FULL') publish('full', () => ({ error: translated }));
-    return withCaller(translated, entryPoint);
+    // An allocation can fail at any step of a call.
+    const isAllocation = error instanceof RangeError;
+    return withCaller(isAllocation ? withUnknownOutcome(translated) : translated, entryPoint);
   }
 }
 

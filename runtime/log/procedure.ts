@@ -3,8 +3,10 @@
  * generator that yields requests and is resumed with the answers. Async calls, blocking calls and the
  * simulator all drive the same generator.
  */
+
 import type { Condition } from '../../actors/actor.ts';
 import type { ActorId, Message, MessageType } from '../../actors/message.ts';
+import { withUnknownOutcome } from '../../common/tango-error.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 
 /** The outcome of a request that timed out. The request may or may not have been served. */
@@ -88,5 +90,14 @@ export function* unlessCancelled<T>(
     }
   } finally {
     procedure.return(undefined as T);
+  }
+}
+
+/** Runs a procedure that may fail after it has taken effect. Its errors get the outcome 'unknown'. */
+export function* unknownIfFailed<T>(procedure: Procedure<T>): Procedure<T> {
+  try {
+    return yield* procedure;
+  } catch (error) {
+    throw withUnknownOutcome(error);
   }
 }

@@ -15,7 +15,7 @@ import {
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { PositionReader } from './position-reader.ts';
-import { type Procedure, pause } from './procedure.ts';
+import { type Procedure, pause, unknownIfFailed } from './procedure.ts';
 import { decidePosition } from './read.ts';
 import { trimPrefix } from './trims.ts';
 
@@ -26,10 +26,11 @@ const POSITIONS_PER_SLICE = 4096;
 export function* trimEntry(client: LogAccess, position: Position): Procedure<void> {
   yield* decidePosition(client, position);
   rejectObjectEntry(client, position);
-  if (client.upstream !== undefined) return yield* client.upstream.trimOne(position);
+  if (client.upstream !== undefined)
+    return yield* unknownIfFailed(client.upstream.trimOne(position));
   // Make the trim durable FIRST, before any thread can read the position as trimmed.
-  yield* persistTrim(client, position);
-  yield* trimPosition(client, position);
+  yield* unknownIfFailed(persistTrim(client, position));
+  yield* unknownIfFailed(trimPosition(client, position));
 }
 
 /**
@@ -43,7 +44,7 @@ export function* trimBelow(
   prepare?: (isDamaged: boolean) => Procedure<void>,
 ): Procedure<void> {
   const { sequencer, capabilities } = client.memory;
-  if (!capabilities.outlivesProcess) return yield* trimPrefix(client, position);
+  if (!capabilities.outlivesProcess) return yield* unknownIfFailed(trimPrefix(client, position));
   checkCanBecomeDurable(client);
   // For a log on disk, this also ensures that every position below the tail is decided.
   yield* untilDurable(client, client.tail());
@@ -55,8 +56,8 @@ export function* trimBelow(
     if (at % POSITIONS_PER_SLICE === 0) yield* pause(0);
   }
   if (prepare !== undefined && position > sequencer.trimMark()) yield* prepare(isDamaged);
-  yield* trimPrefix(client, position);
-  yield* untilTrimsDurable(client);
+  yield* unknownIfFailed(trimPrefix(client, position));
+  yield* unknownIfFailed(untilTrimsDurable(client));
 }
 
 /** Throws if the entry holds changes of objects. Trimming it would make the views of threads diverge. */

@@ -13,7 +13,7 @@
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import { APPENDS_PER_TIMED, Counter } from '../../actors/thread-counters.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import type { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { type AppendGuard, DECLINED } from '../../shared-memory/lane.ts';
@@ -28,7 +28,7 @@ import type { ViewTable } from '../../shared-memory/view-table.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { Deadline, RepairBackoff, timeoutError, tooManyStreamsError } from '../log/deadline.ts';
 import type { Completion } from '../log/deferred.ts';
-import { diskError } from '../log/disk-error.ts';
+import { type DiskErrorState, diskError } from '../log/disk-error.ts';
 import { type InlineSync, untilTrimsDurable, wakeJournal } from '../log/durable-results.ts';
 import type { AppendRequest, SharedStoreCalls, Upstream } from '../log/log-access.ts';
 import type { LogClient } from '../log/log-client.ts';
@@ -95,7 +95,9 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     this.#follower = new StoreFollower(client, cursor, () => this.#syncTrim());
     this.#lock = new FileLock(client, access, this);
     this.#watcher = new StoreWatcher(access, memory.views, () => this.trySync());
-    this.#queue = new AppendQueue(client, this.#lock, (entry) => this.#append(entry, undefined));
+    this.#queue = new AppendQueue(client, this.#lock, this.writer, (entry) =>
+      this.#append(entry, undefined),
+    );
     this.#streamHeaders = new Int32Array(STREAMS_PER_ENTRY_MAX * memory.sequencer.headerWords);
   }
 
@@ -311,7 +313,7 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
    * Converts an error of the file system, and makes this process reject all later changes unless the disk is
    * merely full. Rethrows any other error that is not a TangoError.
    */
-  failure(error: unknown, state: string): TangoError {
+  failure(error: unknown, state: DiskErrorState): TangoError {
     if (error instanceof TangoError) return error;
     const isReplaced = error instanceof StoreReplaced;
     if (!isReplaced && (error as NodeJS.ErrnoException).syscall === undefined) throw error;
@@ -449,14 +451,21 @@ interface QueuedAppend {
 class AppendQueue {
   readonly #client: LogClient;
   readonly #lock: FileLock;
+  readonly #writer: StoreWriter;
   readonly #append: (entry: AppendRequest) => Position;
   readonly #queue = new Queue<QueuedAppend>();
   #isRunning = false;
 
   /** @param append Appends an entry with the write lock, or returns DECLINED if it has to be called again. */
-  constructor(client: LogClient, lock: FileLock, append: (entry: AppendRequest) => Position) {
+  constructor(
+    client: LogClient,
+    lock: FileLock,
+    writer: StoreWriter,
+    append: (entry: AppendRequest) => Position,
+  ) {
     this.#client = client;
     this.#lock = lock;
+    this.#writer = writer;
     this.#append = append;
   }
 
@@ -494,7 +503,8 @@ class AppendQueue {
       } catch (error) {
         // The client resumes no procedure after it has left the log, so let the whole queue fail then.
         if (!(error instanceof TangoError) || error.code === 'ERR_ACTOR_EXITED') throw error;
-        outcome = error;
+        // The unverified write may be this entry's attempt on the fast path.
+        outcome = this.#writer.hasUnverifiedWrite ? withUnknownOutcome(error) : error;
       }
       this.#queue.take();
       if (typeof outcome === 'number') this.#end(first).done(outcome);

@@ -64,6 +64,8 @@ export class StoreWriter {
   /** The next batch. Call begin(), add at most one record, and then call write(). */
   readonly batch: BatchWriter;
   readonly health: StoreHealth;
+  /** Set if a failed write could not be read back, so that its batch may be in the store. */
+  hasUnverifiedWrite = false;
   readonly #parts: WriterParts;
   readonly #progress: StoreProgress;
   readonly #window: number;
@@ -89,7 +91,7 @@ export class StoreWriter {
 
   /**
    * Writes the batch, and moves the cursor past it. Throws system errors and StoreReplaced, in which case the
-   * batch is not in the store.
+   * batch is not in the store, unless `hasUnverifiedWrite` is set.
    */
   write(changes = NO_CHANGES): void {
     const { cursor, store } = this.#parts;
@@ -328,7 +330,12 @@ export class StoreWriter {
   #isWrittenAfterAll(): boolean {
     const { cursor } = this.#parts;
     const { number } = cursor.last;
-    while (!cursor.advance(NO_VISITOR));
+    try {
+      while (!cursor.advance(NO_VISITOR));
+    } catch (error) {
+      this.hasUnverifiedWrite = true;
+      throw error;
+    }
     return cursor.last.number > number;
   }
 }

@@ -1,7 +1,7 @@
 /** Online backup: copies a running log, up to its tail at one moment, into a new store. */
 import { randomInt } from 'node:crypto';
 import { resolve } from 'node:path';
-import { TangoError } from '../../common/tango-error.ts';
+import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { untilDurableOrRejected } from '../log/durable-results.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
@@ -14,7 +14,7 @@ import type { Folder } from './file-system.ts';
 import { Mark, writeMark } from './header-marks.ts';
 import { LogBatches } from './log-batches.ts';
 import { EMPTY, SegmentWriter } from './segment-writer.ts';
-import { acquireDirectory, checkHasNoStore, directoryError } from './store-directory.ts';
+import { acquireDirectory, checkHasNoStore, directoryError, hasStore } from './store-directory.ts';
 import {
   createTemporaryStore,
   installStore,
@@ -46,6 +46,7 @@ export async function backUp(log: BackupSource, directory: string): Promise<Posi
   // Locking writes to the directory, which may be the one that a read-only log must not change.
   if (log.client.memory.capabilities.isReadOnly) checkHasNoStore(resolve(directory));
   const { path, lock, folder } = await acquireDirectory(directory, 'backup');
+  const hadStore = hasStore(path);
   try {
     checkHasNoStore(path);
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -58,7 +59,9 @@ export async function backUp(log: BackupSource, directory: string): Promise<Posi
       `${text}; do not call log.trim() or log.trimPrefix() during a backup`,
     );
   } catch (error) {
-    throw directoryError(path, error);
+    const failure = directoryError(path, error);
+    // A copy that is already in place may not be durable.
+    throw !hadStore && hasStore(path) ? withUnknownOutcome(failure) : failure;
   } finally {
     await lock.release();
   }

@@ -1,5 +1,7 @@
 /** What happens to the jobs of exiting threads: drain() before a process exits, and recovery afterwards. */
+
 import { checkKeys } from '../../common/arguments.ts';
+import { rethrowAsUnknown, withUnknownOutcome } from '../../common/tango-error.ts';
 import { wakeAfter } from '../../runtime/log/abort.ts';
 import { incarnationOf } from '../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../shared-memory/process-table.ts';
@@ -63,8 +65,8 @@ export async function drainProcess<T>(
     };
     await context.durably(() => context.until(isDrained, timeout.signal));
   } catch (error) {
-    if (!timeout.signal.aborted) throw error;
-    await flagEndingThreads(context, first, last);
+    if (!timeout.signal.aborted) throw withUnknownOutcome(error);
+    await flagEndingThreads(context, first, last).catch(rethrowAsUnknown);
   } finally {
     cancelTimeout();
   }

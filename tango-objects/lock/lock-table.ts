@@ -8,7 +8,7 @@
  */
 
 import { abortedError } from '../../common/arguments.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { unlessAborted } from '../../runtime/log/abort.ts';
 import type { Durability } from '../../runtime/log/durability.ts';
 import { beginWait } from '../../runtime/log/endless-waits.ts';
@@ -165,9 +165,11 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     for (;;) {
       if (signal?.aborted) throw abortedError(signal);
       const request = this.#newRequest(lock, settings);
+      let isQueued = false;
       try {
         let token = await this.#send<number>(REQUEST, request);
         if (token === NOT_GRANTED) {
+          isQueued = true;
           const granted = this.#waitForGrant(request, signal);
           const whenDurable = () => this.#binding.told?.(granted) ?? granted;
           token = await this.#binding.withDurability(settings.durability, whenDurable);
@@ -175,8 +177,8 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
         const hold = this.#holdOf(request, token);
         if (hold !== undefined) return hold;
       } catch (error) {
-        await this.#abandon(request, error);
-        throw error;
+        const isWithdrawn = await this.#abandon(request, error);
+        throw isQueued && !isWithdrawn ? withUnknownOutcome(error) : error;
       }
     }
   }
@@ -336,13 +338,16 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   /**
    * Withdraws a request after an error. The request may be queued or may even hold the lock, unless `error`
-   * shows that the request was rejected.
+   * shows that the request was rejected. Resolves to true if the withdrawal is in the log.
    */
-  async #abandon(request: OwnRequest, error: unknown): Promise<void> {
+  async #abandon(request: OwnRequest, error: unknown): Promise<boolean> {
     const { code } = error as TangoError;
-    if (isFull(error) || code === 'ERR_INVALID_ARGUMENT' || code === 'ERR_READ_ONLY') return;
+    if (isFull(error) || code === 'ERR_INVALID_ARGUMENT' || code === 'ERR_READ_ONLY') return false;
     this.#abandoned.set(request.number, request);
-    await this.#giveUp(request).catch(() => {});
+    return this.#giveUp(request).then(
+      () => true,
+      () => false,
+    );
   }
 
   async #giveUp(request: OwnRequest): Promise<boolean> {
@@ -352,7 +357,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
       return wasQueued;
     } catch (error) {
       this.#giveUpLater(request, error);
-      throw error;
+      throw releaseError(error);
     }
   }
 
@@ -360,8 +365,9 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     try {
       return this.#sendSync<boolean>(GIVE_UP, request, ANY_GENERATION);
     } catch (error) {
-      if (!this.#binding.isInBody()) this.#giveUpLater(request, error);
-      throw error;
+      if (this.#binding.isInBody()) throw error;
+      this.#giveUpLater(request, error);
+      throw releaseError(error);
     }
   }
 
@@ -410,6 +416,11 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
     return undefined;
   }
+}
+
+/** A failed release may still take effect, because giveBack() retries it while the log is open. */
+function releaseError(error: unknown): unknown {
+  return (error as TangoError).code === 'ERR_CLOSED' ? error : withUnknownOutcome(error);
 }
 
 function toLockHolder({ token, session }: Holder): LockHolder {

@@ -2,7 +2,7 @@
 
 import { checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
 import { warnOfSurplus } from '../../common/ignored-arguments.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredFields } from '../../common/unknown-format.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
@@ -535,7 +535,9 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     if (rejection === undefined) return result as R;
     // ERR_SESSION_EXPIRED reports the loss of the session, so later changes may be accepted again.
     if (rejection.code === 'ERR_SESSION_EXPIRED') this.#sessions?.own.hear();
-    throw rejection.error(this.name);
+    const error = rejection.error(this.name);
+    const wasCreated = rejection !== result && !this.#binding.isInBody();
+    throw wasCreated ? withUnknownOutcome(error) : error;
   }
 
   /**

@@ -5,7 +5,7 @@ import { Conditions } from '../../actors/conditions.ts';
 import { commonJsEntry, requirePackage } from '../../actors/start-thread.ts';
 import { abortedError, invalid } from '../../common/arguments.ts';
 import { isError } from '../../common/sandbox.ts';
-import { stackOf, TangoError } from '../../common/tango-error.ts';
+import { stackOf, TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { inRootContext, queueMicrotask } from '../../shared-memory/real-time.ts';
@@ -124,19 +124,19 @@ export class PoolThreads {
       const outcome = (await inRootContext(() => this.#piscina.run(task, options))) as TaskOutcome;
       if (!signal?.aborted) return outcome;
     } catch (cause) {
-      throw await this.#taskError(call, stop.signal, cause);
+      if (isPostMessageError(cause)) throw invalidInput(call, cause);
+      throw withUnknownOutcome(await this.#taskError(call, stop.signal, cause));
     } finally {
       this.#tasks.delete(stop);
       this.#conditions.check();
       unsubscribe();
     }
     // The signal was aborted, but the task finished before its thread could be terminated.
-    throw abortedError(signal);
+    throw withUnknownOutcome(abortedError(signal));
   }
 
   /** Converts piscina's rejection into the error of run(). Waits for terminated threads to exit first. */
   async #taskError(call: TaskCall, stop: AbortSignal, cause: unknown): Promise<unknown> {
-    if (isPostMessageError(cause)) return invalidInput(call, cause);
     await Promise.all(this.#pendingExits);
     if (isCausedByAbort(cause, stop)) return stop.reason;
     if (this.#ended !== undefined) return closedError();

@@ -5,7 +5,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { checkFunction, invalid } from '../../common/arguments.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import type { Directory } from '../../runtime/objects/hosting/directory.ts';
@@ -48,16 +48,20 @@ export async function upgrade<T extends Tango>(
   const register = await tango.hiddenObject(TangoRegister, UPGRADES_NAME);
   if (completedSteps(register, steps.length) === steps.length) return;
   const hold = await (await tango.hiddenObject(TangoLock, UPGRADES_NAME)).acquire();
+  let hasBegun = false;
   try {
     // Read the count again AFTER acquiring the lock: an earlier holder may have run the steps.
     for (let index = completedSteps(register, steps.length); index < steps.length; index++) {
       const begun = index + 1;
       await record(tango, register, hold, { begun, completed: index });
+      hasBegun = true;
       await runStep(tango, steps[index], hold.signal);
       // The step's changes, even if it did not await them, must be in the log BEFORE its completion.
       await tango.settled();
       await record(tango, register, hold, { begun, completed: begun });
     }
+  } catch (error) {
+    throw hasBegun ? withUnknownOutcome(error) : error;
   } finally {
     // A failed release is retried in the background, and must not hide the outcome of the steps.
     await hold.release().catch(() => {});

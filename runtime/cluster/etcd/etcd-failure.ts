@@ -95,12 +95,12 @@ export class EtcdFailure extends Error {
     if (cause instanceof TangoError && outcome !== 'unknown') return cause;
     if (cause instanceof TangoError && cause.code === 'ERR_SESSION_EXPIRED') {
       const text = 'the change may have been made before the lease expired';
-      return new TangoError('ERR_TIMEOUT', `${message}; ${text}`, { cause });
+      return new TangoError('ERR_TIMEOUT', `${message}; ${text}`, { cause, outcome: 'unknown' });
     }
     if (outcome === 'unknown') {
       const text =
         'etcd did not respond in time; the change may have been made, or may still be made';
-      return new TangoError('ERR_TIMEOUT', `${text}: ${message}`, { cause });
+      return new TangoError('ERR_TIMEOUT', `${text}: ${message}`, { cause, outcome });
     }
     if (this.isOutOfSpace) {
       const text = 'etcd has reached its quota; compact it, defragment it, then disarm the alarm';

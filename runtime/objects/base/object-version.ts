@@ -130,8 +130,17 @@ export class ViewVersion {
   }
 }
 
-/** Returns the error for a change that was appended, but whose result the failed view cannot compute. */
-export function appendedChangeError({ message, object }: TangoError): TangoError {
+/**
+ * Returns the error for a change that was appended, but whose result the failed view cannot compute.
+ *
+ * @param result What apply() has returned, if the view has failed only after the change.
+ */
+export function appendedChangeError({ message, object }: TangoError, result: unknown): TangoError {
   const text = `the change is in the log, but its result is unknown, because ${message}`;
-  return new TangoError('ERR_OLD_VERSION', text, { ...(object !== undefined && { object }) });
+  // This class has rejected the operation, but the newer class may accept it when it replays the log.
+  const outcome = result instanceof TangoError ? 'unknown' : 'applied';
+  return new TangoError('ERR_OLD_VERSION', text, {
+    ...(object !== undefined && { object }),
+    outcome,
+  });
 }

@@ -1,4 +1,5 @@
 /** Lets a call finish although its view has lost its table to a trim (protocol.md#tables-in-the-file). */
+import { withUnknownOutcome } from '../../../common/tango-error.ts';
 import { outcomeTrimmedError } from '../records/change-errors.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectBinding } from './object-binding.ts';
@@ -35,7 +36,11 @@ export class DeferredResult {
 
   /** May block. Throws ERR_TRIMMED if the view was reloaded from a checkpoint that includes the change. */
   take(): unknown {
-    if (this.#result === undefined) this.#reload();
+    try {
+      if (this.#result === undefined) this.#reload();
+    } catch (error) {
+      throw withUnknownOutcome(error);
+    }
     if (this.#result === undefined) throw outcomeTrimmedError(this.#position);
     return this.#result.value;
   }

@@ -54,15 +54,15 @@ export function notAppendedError(cause: unknown): TangoError {
 /** The error for a change that was appended, but whose result could not be determined in time. */
 export function outcomeUnknownError(position: Position, cause: unknown): TangoError {
   const text = `the change is in the log, but its outcome is not known: position=${position}`;
-  if (!isStoreError(cause))
-    return new TangoError('ERR_TIMEOUT', `${text}; ${READ_FIRST}`, { position, cause });
-  return new TangoError(cause.code, `${text}; ${cause.message}`, { position, cause });
+  const details = { position, cause, outcome: 'unknown' } as const;
+  if (!isStoreError(cause)) return new TangoError('ERR_TIMEOUT', `${text}; ${READ_FIRST}`, details);
+  return new TangoError(cause.code, `${text}; ${cause.message}`, details);
 }
 
 /** The error for a change that was appended, but trimmed before this thread played it. */
 export function outcomeTrimmedError(position: Position): TangoError {
   const text = `the change is in the log, but its outcome has been trimmed: position=${position}`;
-  return new TangoError('ERR_TRIMMED', `${text}; ${READ_FIRST}`, { position });
+  return new TangoError('ERR_TRIMMED', `${text}; ${READ_FIRST}`, { position, outcome: 'unknown' });
 }
 
 /** Returns true for a failed disk or a damaged store. Unlike a timeout, it does not go away on a retry. */

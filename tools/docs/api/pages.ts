@@ -192,7 +192,7 @@ const CHAPTERS: Readonly<Record<string, string>> = {
     ProjectionChange ServedBy`,
   Monitoring: `DashboardOptions Dashboard MetricsOptions mergeMetrics TangoEvents ObjectInfo TangoStats
     DiskStats ClusterStats UnitStats ActorThreadStats ThreadCounter`,
-  Errors: 'TangoError TangoErrorCode TangoErrorDetails PlainTangoError',
+  Errors: 'TangoError TangoErrorCode TangoErrorOutcome TangoErrorDetails PlainTangoError',
 };
 
 /** Variable names for instances, where the type's name without `Tango` is not the usual one. */
