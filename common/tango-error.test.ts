@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { TangoError, withCaller } from './tango-error.ts';
+import { TangoError, withCaller, withUnknownOutcome } from './tango-error.ts';
 
 const tangoError = suite('TangoError');
 
@@ -145,6 +145,42 @@ tangoError('has a string stack even with a custom Error.prepareStackTrace', () =
     assert.is(TangoError.from(structuredClone(error)).code, 'ERR_TRIMMED');
     assert.match((error as TangoError).stack as string, /: the position is trimmed: position=7$/);
   }
+});
+
+tangoError('has the default outcome without showing it', () => {
+  const error = new TangoError('ERR_CLOSED', 'closed', { outcome: 'not-applied' });
+  assert.is(error.outcome, 'not-applied');
+  assert.equal(Object.keys(error), ['name', 'code']);
+  assert.equal(Object.keys(error.toJSON()), ['code', 'message', 'stack']);
+  assert.match(String(error.stack), /^TangoError \[ERR_CLOSED\]: closed/);
+});
+
+tangoError('retains its outcome in JSON and in a structured clone', () => {
+  for (const outcome of ['not-applied', 'applied', 'unknown'] as const) {
+    const error = new TangoError('ERR_CLOSED', 'closed', { outcome });
+    assert.is(TangoError.from(JSON.parse(JSON.stringify(error))).outcome, outcome);
+    assert.is(TangoError.from(structuredClone(error)).outcome, outcome);
+  }
+});
+
+tangoError('has an unknown outcome if it comes from an unrecognized value', () => {
+  assert.is(TangoError.from(new Error('other')).outcome, 'unknown');
+  assert.is(TangoError.from({ code: 'ERR_CLOSED', message: '', outcome: 7 }).outcome, 'unknown');
+});
+
+tangoError('withUnknownOutcome() changes only the outcome, and only in a copy', () => {
+  class Custom extends TangoError {}
+  const error = new Custom('ERR_TRIMMED', 'text: $&', { ...DETAILS, cause: 1, outcome: 'applied' });
+  const { stack } = error;
+  const copy = withUnknownOutcome(error);
+  assert.instance(copy, Custom);
+  assert.equal([error.outcome, error.stack], ['applied', stack]);
+  assert.equal(copy.toJSON(), {
+    ...error.toJSON(),
+    outcome: 'unknown',
+    stack: stack?.replace('applied', 'unknown'),
+  });
+  assert.is(TangoError.from(structuredClone(copy)).outcome, 'unknown');
 });
 
 tangoError.run();

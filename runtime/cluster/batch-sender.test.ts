@@ -169,6 +169,7 @@ sender('a failed append reports its cause, and that it may be in the log', async
   await Promise.resolve();
   const [{ code, position, cause }] = errors;
   assert.equal([code, position, (cause as Error).message], ['ERR_TIMEOUT', 0, 'cut off']);
+  assert.is(errors[0].outcome, 'unknown');
 });
 
 sender("time spent queued behind another entry counts towards an entry's timeout", () => {

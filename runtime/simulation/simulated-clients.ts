@@ -248,6 +248,7 @@ export class SimulatedClients {
       }
       // If the error names a position, the entry may have been written there.
       const unknown = outcome.position !== undefined;
+      assert(!unknown || outcome.mayBeApplied === true, 'the error has an unknown outcome');
       if (unknown) this.#world.mark('unknown outcome');
       else if (outcome.code === 'ERR_LOG_FULL') this.#foundFull();
       logged.end(unknown ? 'unknown' : 'failed', -1);

@@ -389,7 +389,18 @@ export type Outcome<T> =
       readonly kind: 'failed';
       readonly code: TangoErrorCode;
       readonly position?: Position;
+      /** Set unless the error's outcome is 'not-applied'. */
+      readonly mayBeApplied?: true;
     };
+
+export function failureOf({ code, position, outcome }: TangoError): Outcome<never> {
+  return {
+    kind: 'failed',
+    code,
+    ...(position !== undefined && { position }),
+    ...(outcome !== 'not-applied' && { mayBeApplied: true }),
+  };
+}
 
 /** A pending operation. `outcome` is set when it completes. */
 export class Operation<T> {
@@ -409,10 +420,8 @@ export class Operation<T> {
   /** Records a TangoError as the outcome. Any other error is a bug and is rethrown to fail the run. */
   failed(error: unknown): void {
     if (!(error instanceof TangoError)) throw error;
-    const { code, position } = error;
-    this.reason = `${code}: ${error.message}`;
-    const failed = { kind: 'failed', code } as const;
-    this.#end(position === undefined ? failed : { ...failed, position });
+    this.reason = `${error.code}: ${error.message}`;
+    this.#end(failureOf(error));
   }
 
   #end(outcome: Outcome<T>): void {

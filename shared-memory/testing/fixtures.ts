@@ -53,6 +53,12 @@ export async function errorOf(call: Call): Promise<TangoError> {
   throw error;
 }
 
+/** Resolves to the code and the outcome of the TangoError from `call`, as in 'ERR_CLOSED unknown'. */
+export async function codeAndOutcomeOf(call: Call): Promise<string> {
+  const { code, outcome } = await errorOf(call);
+  return `${code} ${outcome}`;
+}
+
 /** Resolves to whatever `call` throws or rejects with. Rejects if it succeeds. */
 export async function thrownBy(call: Call): Promise<unknown> {
   try {

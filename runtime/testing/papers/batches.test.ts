@@ -161,7 +161,12 @@ batches('report an unknown outcome if only a later entry survives the loss of th
   log.killHostOf(unitActor(0));
   log.ran(BERTA, once({ lost: new Set([0]) }));
   log.resume(ANNE);
-  assert.equal(log.end(batch), { kind: 'failed', code: 'ERR_TIMEOUT', position: 2 });
+  assert.equal(log.end(batch), {
+    kind: 'failed',
+    code: 'ERR_TIMEOUT',
+    position: 2,
+    mayBeApplied: true,
+  });
   assert.equal(log.texts(BERTA), ['junk', 'junk', 'c', 'junk']);
 });
 

@@ -89,7 +89,8 @@ export class ListTransactions {
       await this.#tango.transact(body);
     } catch (error) {
       checkIsFault(error);
-      outcome = error.position === undefined ? 'fail' : 'unknown';
+      outcome =
+        error.outcome === 'not-applied' || error.position === undefined ? 'fail' : 'unknown';
     }
     const end = outcome === 'unknown' ? {} : { return: monotonicMs() };
     this.#report({ ...note, outcome, ...end });

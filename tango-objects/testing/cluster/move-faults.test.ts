@@ -217,6 +217,7 @@ inLongRun(test)(
     const error = await own.migrate({ etcd: fixture.overLink }).catch((one) => one);
     assert.is(error.code, 'ERR_CLOSED');
     assert.match(error.message, /the log has moved.*open it with `etcd`/);
+    assert.is(error.outcome, 'applied');
     assert.instance(error.cause, TangoError);
     await fixture.check(0);
   },

@@ -6,7 +6,7 @@ import { journalThread } from '../../../actors/placement.ts';
 import { JOURNAL_ENDED } from '../../../actors/sequencer.ts';
 import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeAndOutcomeOf, codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { attach, open, type Tango } from '../../tango.ts';
@@ -180,10 +180,10 @@ closing('close() of an attached thread rejects if the disk fails, but still deta
   const release = await blockWrites(tango);
   await write(writer);
   release(WriteLockState.SYNC_FAILED);
-  assert.is(await codeOf(() => writer.close()), 'ERR_DISK_FAILED');
+  assert.is(await codeAndOutcomeOf(() => writer.close()), 'ERR_DISK_FAILED unknown');
   assert.is(await codeOf(() => reader.close()), 'none', 'it has changed nothing');
   await until('both threads have detached', () => tango.stats().attached === 1);
-  assert.is(await codeOf(() => tango.close()), 'ERR_DISK_FAILED');
+  assert.is(await codeAndOutcomeOf(() => tango.close()), 'ERR_DISK_FAILED unknown');
 });
 
 closing('concurrent close() calls in all threads succeed', async () => {

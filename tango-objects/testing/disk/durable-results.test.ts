@@ -6,7 +6,11 @@ import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import {
+  codeAndOutcomeOf,
+  codeOf,
+  temporaryDirectory,
+} from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { idlePolls } from '../support/call-counts.ts';
@@ -233,7 +237,7 @@ durableResults(
     await until('the write lock is free', () =>
       writeLock.transfer(WriteLockState.FREE, WriteLockState.SYNC_FAILED),
     );
-    assert.is(await codeOf(() => counter.add(1)), 'ERR_DISK_FAILED');
+    assert.is(await codeAndOutcomeOf(() => counter.add(1)), 'ERR_DISK_FAILED unknown');
     await tango.close();
     assert.is((await (await logs.openWithThreads(options)).counter('c')).value, sum);
   },

@@ -7,7 +7,7 @@ import { LogMemory } from '../../../actors/log-memory.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { unblock } from '../../../shared-memory/testing/block.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeAndOutcomeOf, codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoNamespace } from '../../namespace/tango-namespace.ts';
 import type { Tango } from '../../tango.ts';
@@ -182,7 +182,7 @@ sessions('an ended session stays ended in every view and at every position', asy
   const position = tango.log.tailSync();
   // The other client has not yet played the end of its session.
   const creation = same.create('/late', 1, EPHEMERAL);
-  assert.is(await codeOf(() => creation), 'ERR_SESSION_EXPIRED');
+  assert.is(await codeAndOutcomeOf(() => creation), 'ERR_SESSION_EXPIRED not-applied');
   assert.is.not(same.session, session);
   assert.is(await same.create('/late', 1, EPHEMERAL), '/late');
   assert.is(one.exists('/late')?.ephemeralOwner, same.session);
@@ -241,13 +241,20 @@ sessions('a multi that was applied before its session expired succeeds', async (
   );
   assert.equal([code, namespace.children('/')], ['none', ['p']]);
   assert.equal(await result, ['/p', '/e']);
-  assert.is(await codeOf(() => namespace.set('/p', 1)), 'ERR_SESSION_EXPIRED', 'the next change');
+  assert.is(
+    await codeAndOutcomeOf(() => namespace.set('/p', 1)),
+    'ERR_SESSION_EXPIRED not-applied',
+    'the next change',
+  );
   assert.is((await namespace.set('/p', 2)).version, 1);
 });
 
 sessions('a single create reports that its ephemeral node is already lost', async () => {
-  const { namespace, code } = await expiringAfter((nodes) => nodes.create('/e', 1, EPHEMERAL));
+  const { namespace, result, code } = await expiringAfter((nodes) =>
+    nodes.create('/e', 1, EPHEMERAL),
+  );
   assert.equal([code, namespace.children('/')], ['ERR_SESSION_EXPIRED', []]);
+  assert.is(await codeAndOutcomeOf(() => result), 'ERR_SESSION_EXPIRED unknown');
   assert.is(await namespace.create('/e', 1, EPHEMERAL), '/e');
 });
 

@@ -7,7 +7,7 @@ import type { FrozenState, Restoring } from '../../../runtime/objects/base/objec
 import { BUILT_IN_TYPE_NAMES } from '../../../runtime/objects/base/object-version.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { BUILT_IN_TYPES } from '../../built-in-types.ts';
 import { TangoMap } from '../../map/tango-map.ts';
@@ -183,8 +183,11 @@ test('a change that overlaps the upgrade reports that it is in the log', async (
   const older = await logs.open();
   const old = await older.object(Tally, 't');
   const tally = await (await logs.attach(older)).object(Tally2, 't');
-  assert.throws(() => old.addSync(1), /the change is in the log/);
-  assert.throws(() => old.addSync(1), /^a newer version/);
+  const appended = await errorOf(() => old.addSync(1));
+  const rejected = await errorOf(() => old.addSync(1));
+  assert.match(appended.message, /the change is in the log/);
+  assert.match(rejected.message, /^a newer version/);
+  assert.equal([appended.outcome, rejected.outcome], ['applied', 'not-applied']);
   assert.equal(tally.read(), { sum: 1, calls: 1 });
 });
 

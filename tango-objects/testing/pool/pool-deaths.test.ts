@@ -18,7 +18,7 @@ import {
   SEED,
   someOf,
 } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeAndOutcomeOf, codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import type { PoolOptions } from '../../pool/pool-options.ts';
 import type { TangoPool } from '../../pool/tango-pool.ts';
@@ -69,13 +69,17 @@ inLongRun(deaths)('a task that is aborted while it waits is not run', async () =
   controller.abort(reason);
   const error = await errorOf(waiting);
   assert.equal([error.code, error.cause], ['ERR_ABORTED', reason]);
+  assert.is(error.outcome, 'unknown');
   assert.is(pool.stats().waiting, 1);
   await gate.set('go');
   assert.is(await soon('the first', running), 'gate');
   await soon('the next', next);
   assert.is((await tango.counter('sum')).value, 1);
   const aborted = AbortSignal.abort();
-  assert.is(await codeOf(() => pool.run('add', 7, { signal: aborted })), 'ERR_ABORTED');
+  assert.is(
+    await codeAndOutcomeOf(() => pool.run('add', 7, { signal: aborted })),
+    'ERR_ABORTED not-applied',
+  );
   assert.is(pool.stats().exits, 0);
 });
 
@@ -148,6 +152,7 @@ for (const how of someOf(['memory', 'uncaught', 'exit'] as const, 1)) {
     const waiting = pool.run('add', 1);
     const error = await soon('the death', died);
     assert.is(error.code, 'ERR_ACTOR_EXITED');
+    assert.is(error.outcome, 'unknown');
     assert.match(error.message, 'task=die');
     assert.instance(error.cause, Error);
     if (how === 'uncaught') assert.match((error.cause as Error).message, /no handler catches this/);
@@ -176,7 +181,7 @@ deaths('close() waits for running and queued tasks, and rejects new tasks', asyn
   const gate = await tango.register<string>('gate');
   const tasks = [pool.run('hold', 'gate'), pool.run('same', 2)];
   const closing = pool.close();
-  assert.is(await codeOf(() => pool.run('same', 3)), 'ERR_CLOSED');
+  assert.is(await codeAndOutcomeOf(() => pool.run('same', 3)), 'ERR_CLOSED not-applied');
   await gate.set('go');
   assert.equal(await soon('the tasks', Promise.all(tasks)), ['gate', 2]);
   await soon('it is closed', closing);

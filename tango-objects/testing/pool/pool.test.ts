@@ -7,7 +7,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf, errorOf, thrownBy } from '../../../shared-memory/testing/fixtures.ts';
+import {
+  codeAndOutcomeOf,
+  codeOf,
+  errorOf,
+  thrownBy,
+} from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { PoolOptions } from '../../pool/pool-options.ts';
 import type { TangoPool } from '../../pool/tango-pool.ts';
@@ -257,7 +262,7 @@ inLongRun(pools)('a producer that awaits onceBelow() is never rejected', async (
 inLongRun(pools)('with maxQueue 0, runs a task only if a thread is free', async () => {
   const { tango, pool } = await openPool({ maxQueue: 0, maxThreads: 1 });
   const { held, release } = await holding(tango, pool, ['one']);
-  assert.is(await codeOf(() => pool.run('add', 5)), 'ERR_QUEUE_FULL');
+  assert.is(await codeAndOutcomeOf(() => pool.run('add', 5)), 'ERR_QUEUE_FULL not-applied');
   await release();
   await Promise.all(held);
   await pool.close();

@@ -2,7 +2,7 @@
 import { clientActor } from '../../../actors/actor-ids.ts';
 import type { Random } from '../../../actors/simulation/random.ts';
 import type { Simulation } from '../../../actors/simulation/simulation.ts';
-import { TangoError } from '../../../common/tango-error.ts';
+import { mayBeApplied, TangoError } from '../../../common/tango-error.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { type Procedure, pause } from '../../../runtime/log/procedure.ts';
 import type { RecordOutcome } from '../../../runtime/objects/base/playback-listener.ts';
@@ -16,7 +16,11 @@ import {
   type Update,
 } from '../../../runtime/objects/records/record.ts';
 import { encodeKey } from '../../../runtime/objects/values/object-key.ts';
-import type { Outcome, SimulatedLog } from '../../../runtime/simulation/simulated-log.ts';
+import {
+  failureOf,
+  type Outcome,
+  type SimulatedLog,
+} from '../../../runtime/simulation/simulated-log.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { ListOperation, Transaction } from '../checkers/list-transaction.ts';
 import { type Appended, appendTo, type ListView } from './list-view.ts';
@@ -310,7 +314,8 @@ export class SimulatedObjectClients {
         const first = logged.operations.findIndex(({ type }) => type === 'append');
         if (first >= 0) logged.operations.length = first;
       }
-      const isUnknown = error instanceof TangoError && error.position !== undefined;
+      // The history must lack the change if either the outcome or a missing position says so.
+      const isUnknown = mayBeApplied(error) && (error as TangoError).position !== undefined;
       const isOk = error === undefined || error === THROWN;
       this.#end(logged, isOk ? 'ok' : isUnknown ? 'unknown' : 'fail');
       // Check the error in a later event, because the group would catch a failed assertion.
@@ -386,6 +391,7 @@ export class SimulatedObjectClients {
       this.#checkError(outcome, true);
       const isDone = outcome.kind === 'done';
       const isUnknown = !isDone && outcome.position !== undefined;
+      assert(!isUnknown || outcome.mayBeApplied === true, 'the error has an unknown outcome');
       const isFull = !isDone && outcome.code === 'ERR_LOG_FULL';
       assert(!isFull || !isUnknown, 'a full log never causes an unknown outcome');
       if (host.hasUnknownOutcome && !isUnknown)
@@ -401,9 +407,7 @@ export class SimulatedObjectClients {
         done: (value) => ended({ kind: 'done', value }),
         failed: (error) => {
           if (!(error instanceof TangoError)) throw error;
-          const { code, position } = error;
-          const failed = { kind: 'failed', code } as const;
-          ended(position === undefined ? failed : { ...failed, position });
+          ended(failureOf(error));
         },
       });
       if (host.parts.compaction.isDue()) host.client.run(host.parts.compaction.run(), IGNORED);

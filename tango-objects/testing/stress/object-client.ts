@@ -119,11 +119,11 @@ export function isTangoError(error: unknown): error is TangoError {
 }
 
 /**
- * Classifies an error that a fault can cause, and rethrows any other. If the error has a position, the
- * entry may be in the log.
+ * Classifies an error that a fault can cause, and rethrows any other. The entry must not be in the log if
+ * the error's outcome says so, or if the error has no position.
  */
 export function failedOutcome(error: unknown): Outcome {
   if (!isTangoError(error)) throw error;
   if (error.code !== 'ERR_TIMEOUT' && error.code !== 'ERR_ACTOR_EXITED') throw error;
-  return error.position === undefined ? 'fail' : 'unknown';
+  return error.outcome === 'not-applied' || error.position === undefined ? 'fail' : 'unknown';
 }
