@@ -75,7 +75,9 @@ export type { Job } from './tango-objects/jobs/job.ts';
 export type { JobChange } from './tango-objects/jobs/job-change.ts';
 export type { JobLimit, JobOptions } from './tango-objects/jobs/job-options.ts';
 export type {
+  JobDetails,
   JobInfo,
+  JobListOptions,
   JobSchedule,
   JobStats,
   JobStatus,

@@ -3,8 +3,11 @@
  * is every option except `key`. The table drives validation, the encoding in operations and checkpoints, the
  * sharing of equal fields between jobs, and export and import.
  */
+
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
+import { warnOfSurplus } from '../../common/ignored-arguments.ts';
 import { checkCron, checkTimeZone } from './job-cron.ts';
+import type { JobListOptions } from './job-types.ts';
 
 /** The options of {@link TangoJobs.add}. */
 export interface JobOptions {
@@ -248,4 +251,15 @@ export function zeroIfNegative<T>(ms: T): T | 0 {
 export function checkMs(name: string, ms: unknown, minimum = 0): void {
   if (typeof ms === 'number' && ms >= minimum && ms <= Number.MAX_SAFE_INTEGER) return;
   throw invalid(name, ms, `a number of milliseconds from ${minimum} to ${Number.MAX_SAFE_INTEGER}`);
+}
+
+/**
+ * Returns the `limit` in the arguments of list(), or Infinity. Other options and arguments cause at most a
+ * warning, because the method may serve as a callback.
+ */
+export function checkListLimit(args: ArrayLike<unknown>): number {
+  const { limit, ...others } = (args[1] ?? {}) as JobListOptions;
+  warnOfSurplus('jobs.list', limit === undefined ? args : [args[0], others], 1);
+  if (limit === undefined) return Number.POSITIVE_INFINITY;
+  return checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER);
 }

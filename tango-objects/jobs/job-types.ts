@@ -59,7 +59,22 @@ export interface WorkOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The state of one job, as {@link TangoJobs.get} returns it. */
+/** The options of {@link TangoJobs.list}. */
+export interface JobListOptions {
+  /**
+   * The maximum number of jobs to return, from the start of the list. It must be a non-negative integer.
+   * @default No limit.
+   */
+  readonly limit?: number | undefined;
+}
+
+/** A job with its state and data, as {@link TangoJobs.get} returns it. */
+export interface JobDetails<T = unknown> extends JobStatus {
+  /** The data that was passed to `add`. It is frozen or, if it cannot be frozen, a copy. */
+  readonly data: T;
+}
+
+/** The state of one job. See {@link JobDetails}. */
 export interface JobStatus extends JobSchedule {
   /** `'failed'` means failed permanently. Only a job with `keepMs` is ever `'done'`. */
   readonly state: 'waiting' | 'running' | 'failed' | 'done';

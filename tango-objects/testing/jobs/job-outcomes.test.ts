@@ -46,7 +46,7 @@ test('result() waits across retries, and get() reports each state', async () => 
   const { tango, jobs, work, result } = await setUp();
   await jobs.add(0, { ...KEPT, backoffMs: 1, jitter: 1 });
   const { dueAt } = jobs.get('a')!;
-  const blank = { progress: undefined, result: undefined, error: undefined };
+  const blank = { data: 0, progress: undefined, result: undefined, error: undefined };
   assert.equal(jobs.get('a'), { state: 'waiting', attempt: 0, dueAt, ...blank });
   const seen: unknown[] = [];
   work((job) => {
@@ -262,6 +262,33 @@ test('idle workers wake up after resume(), and when a rate limit allows the next
   assert.equal([await result('a'), jobs.stats().waiting], ['a', 2]);
   await jobs.limit({ max: 1, perMs: 30 });
   assert.is(await result('c'), 'c');
+});
+
+test('get() returns the data in each state, and a reader cannot modify it', async () => {
+  const { jobs, work, result } = await setUp();
+  await jobs.add({ n: 1 }, KEPT);
+  await jobs.add(new Set([2]), { ...KEPT, key: 'b', retries: 0 });
+  assert.ok(Object.isFrozen(jobs.get('a')!.data));
+  (jobs.get('b')!.data as Set<number>).clear();
+  const read = (key: string) => [jobs.get(key)?.state, jobs.get(key)?.data];
+  assert.equal(read('b'), ['waiting', new Set([2])]);
+  work((job) => (job.key === 'a' ? read('a') : job.fail(new Error('failed'))));
+  assert.equal(await result(), ['running', { n: 1 }]);
+  await errorOf(() => result('b'));
+  assert.equal(read('a'), ['done', { n: 1 }]);
+  assert.equal(read('b'), ['failed', new Set([2])]);
+});
+
+test('list() returns the first jobs up to its limit', async () => {
+  const { jobs } = await setUp();
+  for (const priority of [2, 3, 1]) await jobs.add(priority, { priority });
+  const all = jobs.list('waiting');
+  assert.is(all.length, 3);
+  for (const limit of [0, 1, 2, 3, 4, undefined])
+    assert.equal(jobs.list('waiting', { limit }), all.slice(0, limit));
+  for (const limit of [-1, 1.5, Number.NaN, '1', null] as number[])
+    assert.is(await errorOf(() => jobs.list('waiting', { limit })), 'ERR_INVALID_ARGUMENT');
+  assert.equal((['waiting', 'done'] as const).map(jobs.list, jobs), [all, []]);
 });
 
 test.run();

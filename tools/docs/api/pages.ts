@@ -177,7 +177,9 @@ const CHAPTERS: Readonly<Record<string, string>> = {
   Maps: `TangoMap TangoSortedMap TangoLogMap MapOptions LogMapOptions ExpiryOptions RangeOptions
     IndexRangeOptions RangeIterator ValueCodec IndexDefinition IndexFunction IndexName`,
   'Collections and values': 'TangoSet TangoList TangoQueue TangoCounter TangoRegister',
-  Jobs: 'TangoJobs JobOptions WorkOptions Job JobInfo JobStatus JobSchedule JobLimit JobStats',
+  Jobs:
+    'TangoJobs JobOptions WorkOptions JobListOptions Job JobInfo JobDetails JobStatus JobSchedule ' +
+    'JobLimit JobStats',
   Locks: 'TangoLock LockOptions AcquireOptions LockHold LockHolder SessionId',
   Namespaces: `TangoNamespace CreateOptions WatchOptions NodeWatch NodeState Stat NodeChange NodeResult
     NodeEvent NodeEventType WatchKind`,
