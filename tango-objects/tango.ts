@@ -318,7 +318,7 @@ export class Tango extends RuntimeTango {
    * A step is identified by its index, so only ever append to the array. If a step throws, the call rejects
    * with that error. If it throws or its thread exits, its changes so far remain, and the next caller runs it
    * again from the start. A step's changes are durable once it is complete, whatever their `durability`.
-   * A `TangoError` from a step is copied, and the copy has the `outcome` `'unknown'`.
+   * A `TangoError` from a step gets the `outcome` `'unknown'`.
    *
    * Later steps and the program may open a step's objects with other options or a newer class. The instance
    * that the step opened then fails with `ERR_CLOSED`.
@@ -519,7 +519,8 @@ export function attach(handle: TangoHandle, options?: AttachOptions): Promise<Ta
 
 /** Returns whether an open() that has failed with `error` may have created, upgraded or migrated its log. */
 function mayHaveChangedLog(error: unknown, options: OpenOptions | null): boolean {
-  if (!(error instanceof TangoError) || error.code === 'ERR_ABORTED') return false;
+  if (!(error instanceof TangoError) || options?.readOnly) return false;
+  if (error.code === 'ERR_ABORTED' || error.code === 'ERR_NO_STORE') return false;
   if (error.code === 'ERR_DISK_FULL' || error.code === 'ERR_DISK_FAILED') return true;
   if (options?.etcd === undefined) return false;
   // The options are validated before the log in etcd changes, and once more after a migration.

@@ -260,6 +260,6 @@ export function checkMs(name: string, ms: unknown, minimum = 0): void {
 export function checkListLimit(args: ArrayLike<unknown>): number {
   const { limit, ...others } = (args[1] ?? {}) as JobListOptions;
   warnOfSurplus('jobs.list', limit === undefined ? args : [args[0], others], 1);
-  if (limit === undefined) return Number.POSITIVE_INFINITY;
+  if (limit === undefined || limit === null || limit === Infinity) return Number.POSITIVE_INFINITY;
   return checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER);
 }

@@ -62,7 +62,7 @@ export interface WorkOptions {
 /** The options of {@link TangoJobs.list}. */
 export interface JobListOptions {
   /**
-   * The maximum number of jobs to return, from the start of the list. It must be a non-negative integer.
+   * The maximum number of jobs to return, from the start of the list: a non-negative integer, or `Infinity`.
    * @default No limit.
    */
   readonly limit?: number | undefined;

@@ -61,7 +61,13 @@ export async function upgrade<T extends Tango>(
       await record(tango, register, hold, { begun, completed: begun });
     }
   } catch (error) {
-    throw hasBegun ? withUnknownOutcome(error) : error;
+    // The caller must get the very error that a step has thrown, so it is changed in place. Another call
+    // may share the error, but 'unknown' is never wrong.
+    if (hasBegun && error instanceof TangoError) {
+      Reflect.set(error, 'stack', withUnknownOutcome(error).stack);
+      Reflect.set(error, 'outcome', 'unknown');
+    }
+    throw error;
   } finally {
     // A failed release is retried in the background, and must not hide the outcome of the steps.
     await hold.release().catch(() => {});

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import {
   codeAndOutcomeOf,
@@ -121,6 +122,40 @@ test('an upgrade is unknown once a step has begun', async () => {
   const step = (own: Tango) => own.rename('missing', 'other');
   assert.is(await codeAndOutcomeOf(() => tango.upgrade([step])), 'ERR_NO_OBJECT unknown');
   assert.is(await codeAndOutcomeOf(() => tango.upgrade([])), 'ERR_OLD_VERSION not-applied');
+});
+
+test('an upgrade rejects with the very error that its step has thrown', async () => {
+  const thrown = new TangoError('ERR_CONFLICT', 'from a step');
+  assert.is(await errorOf((await logs.open()).upgrade([() => Promise.reject(thrown)])), thrown);
+  assert.is(TangoError.from(structuredClone(thrown)).outcome, 'unknown');
+});
+
+test('work() is unknown, because it may have run jobs', async () => {
+  const tango = await logs.open();
+  const jobs = await tango.jobs('jobs');
+  const worked = codeAndOutcomeOf(() => jobs.work(() => {}));
+  await jobs.result(await jobs.add(1, { keepMs: 3_600_000 }));
+  await tango.drop('jobs');
+  assert.is(await worked, 'ERR_DROPPED unknown');
+  assert.is(await codeAndOutcomeOf(() => jobs.add(2)), 'ERR_DROPPED not-applied');
+});
+
+test('opening an object is unknown once it has created the object', async () => {
+  const tango = await logs.open();
+  let instances = 0;
+  // The first instance is only a trial, before the name is registered.
+  class FailsLate extends Broken {
+    readonly isFirst = ++instances === 1 || assert.unreachable();
+  }
+  assert.is(
+    await codeAndOutcomeOf(() => tango.object(FailsLate, 'a')),
+    'ERR_INVALID_ARGUMENT unknown',
+  );
+  assert.is(
+    await codeAndOutcomeOf(() => tango.object(FailsLate, 'b')),
+    'ERR_INVALID_ARGUMENT not-applied',
+  );
+  assert.equal([await tango.drop('a'), await tango.drop('b')], [true, false]);
 });
 
 test('a pool task is unknown once it has started', async () => {

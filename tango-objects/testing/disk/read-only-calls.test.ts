@@ -4,7 +4,11 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
-import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import {
+  codeAndOutcomeOf,
+  codeOf,
+  temporaryDirectory,
+} from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import { TangoRegister } from '../../register/tango-register.ts';
 import { open, type Tango } from '../../tango.ts';
@@ -121,7 +125,7 @@ for (const write of [objectsOf, fillObjects]) {
     inBackup(write, async (tango) => {
       const changes = await changesOf(tango);
       for (const change of changes)
-        assert.is(await codeOf(change), 'ERR_READ_ONLY', String(change));
+        assert.is(await codeAndOutcomeOf(change), 'ERR_READ_ONLY not-applied', String(change));
       assert.is((await tango.map('map')).get('a'), write === fillObjects ? 1 : undefined);
       await tango.close();
       assert.is(await codeOf(changes[0]), 'ERR_CLOSED');

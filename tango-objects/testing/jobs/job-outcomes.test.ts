@@ -284,9 +284,9 @@ test('list() returns the first jobs up to its limit', async () => {
   for (const priority of [2, 3, 1]) await jobs.add(priority, { priority });
   const all = jobs.list('waiting');
   assert.is(all.length, 3);
-  for (const limit of [0, 1, 2, 3, 4, undefined])
+  for (const limit of [0, 1, 2, 3, 4, Infinity, undefined])
     assert.equal(jobs.list('waiting', { limit }), all.slice(0, limit));
-  for (const limit of [-1, 1.5, Number.NaN, '1', null] as number[])
+  for (const limit of [-1, 1.5, Number.NaN, '1'] as number[])
     assert.is(await errorOf(() => jobs.list('waiting', { limit })), 'ERR_INVALID_ARGUMENT');
   assert.equal((['waiting', 'done'] as const).map(jobs.list, jobs), [all, []]);
 });
