@@ -13,7 +13,7 @@ import {
   type ReadOptions,
 } from './level-reading.ts';
 import { MapAccess } from './map-access.ts';
-import { checkSortedMap, type GivenSortedMap } from './maps.ts';
+import { allChanges, checkSortedMap, type GivenSortedMap } from './maps.ts';
 import { checkOptions, type StoreOptions } from './options.ts';
 
 /** The options of {@link TangoLevel}: the options of abstract-level, and `stale`. */
@@ -145,11 +145,7 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
         if (done) break;
         deletions.push(map.delete(entry[0]));
       }
-      await Promise.all(deletions).catch((error: unknown) => {
-        // Each deletion is a separate change, so other deletions may have succeeded.
-        if (!(error instanceof TangoError)) throw error;
-        throw new TangoError(error.code, error.message, { ...error.toJSON(), outcome: 'unknown' });
-      });
+      await allChanges(deletions);
     };
     await this.#access.track(this.#withSyncOption(range, clear));
   }

@@ -2,7 +2,7 @@
 // A named import would fail to load with keyv 4 or 5.
 import * as keyv from 'keyv';
 import { type CacheMap, CacheStore, outsideKeyvError, sharedStoreError } from './cache-store.ts';
-import { clockMs } from './maps.ts';
+import { allChanges, clockMs } from './maps.ts';
 import type { StoreOptions } from './options.ts';
 
 export type { StoreOptions };
@@ -70,11 +70,11 @@ class TangoKeyvStore extends CacheStore {
 
   async setMany(entries: keyv.KeyvStorageEntry<unknown>[]): Promise<boolean[]> {
     if (this.keyvs() === 0 && entries.some((entry) => 'ttl' in entry)) throw outsideKeyvError();
-    return Promise.all(entries.map(({ key, value, expires }) => this.set(key, value, expires)));
+    return allChanges(entries.map(({ key, value, expires }) => this.set(key, value, expires)));
   }
 
   async deleteMany(keys: string[]): Promise<boolean[]> {
-    return Promise.all(keys.map((key) => this.delete(key)));
+    return allChanges(keys.map((key) => this.delete(key)));
   }
 
   /**

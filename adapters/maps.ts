@@ -37,3 +37,15 @@ export function invalid(name: string, value: unknown, expected: string): TangoEr
   const shown = inspect(value, { depth: -1, maxStringLength: 80 });
   return new TangoError('ERR_INVALID_ARGUMENT', `${name} must be ${expected}: ${name}=${shown}`);
 }
+
+/**
+ * Like Promise.all(), for a call that consists of separate changes. If one of them fails, others may succeed,
+ * so the error has the outcome 'unknown'.
+ */
+export function allChanges<T>(changes: readonly Promise<T>[]): Promise<T[]> {
+  return Promise.all(changes).catch((error: unknown) => {
+    if (!(error instanceof TangoError) || error.code === 'ERR_READ_ONLY' || changes.length === 1)
+      throw error;
+    throw new TangoError(error.code, error.message, { ...error.toJSON(), outcome: 'unknown' });
+  });
+}

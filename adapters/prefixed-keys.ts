@@ -2,7 +2,7 @@
 
 import { TangoError } from '../index.ts';
 import { MapAccess } from './map-access.ts';
-import type { AdapterLog, AnyMap } from './maps.ts';
+import { type AdapterLog, type AnyMap, allChanges } from './maps.ts';
 
 export class PrefixedKeys<V> extends MapAccess<string, V> {
   readonly prefix: string;
@@ -34,7 +34,7 @@ export class PrefixedKeys<V> extends MapAccess<string, V> {
   /** Deletes every key with the prefix. */
   clear(): Promise<void> {
     if (this.prefix === '') return this.write(() => this.map.clear());
-    const deleteAll = () => Promise.all(this.keys().map((key) => this.map.delete(key)));
+    const deleteAll = () => allChanges(this.keys().map((key) => this.map.delete(key)));
     return this.write(() => this.readLatest(deleteAll)).then(() => {});
   }
 }

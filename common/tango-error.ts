@@ -103,7 +103,7 @@ export type TangoErrorCode = (typeof CODES)[number];
  * Whether the call that failed with a {@link TangoError} has taken effect. See docs/reference/errors.md.
  *
  * - `'not-applied'`: The call has changed nothing, and never will. It is safe to repeat.
- * - `'applied'`: The change is in the log and takes effect. Do not repeat it.
+ * - `'applied'`: The change is in the log, and only its result is missing. Do not repeat it.
  * - `'unknown'`: The call may have taken effect in whole or in part, may still take effect, or may not be
  *   durable. Read the state before you repeat it.
  */

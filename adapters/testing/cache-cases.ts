@@ -85,6 +85,11 @@ export const cacheCases: Cases = {
     for (const call of ['setMany', 'getMany', 'hasMany', 'deleteMany'] as const) {
       assert.deepEqual(await one[call]([]), []);
     }
+    const partlyValid = [1, () => {}].map((value, i) => ({ key: `${i}`, value }));
+    await assert.rejects(one.setMany(partlyValid), {
+      code: 'ERR_INVALID_ARGUMENT',
+      outcome: 'unknown',
+    });
   },
 
   async 'keyv: entries expire in the map, at the date given'({ sortedMaps, pass }) {

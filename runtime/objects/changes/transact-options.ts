@@ -1,7 +1,7 @@
 /** The options of `transact`, and the validation of its arguments. */
 
 import { types } from 'node:util';
-import { stackOf, TangoError } from '../../../common/tango-error.ts';
+import { stackOf, TangoError, withUnknownOutcome } from '../../../common/tango-error.ts';
 import {
   abortedError,
   checkDurability,
@@ -106,7 +106,8 @@ export function checkResult<T>(result: T): T {
   if (result === undefined || result === null) return result;
   const { then } = result as { then?: unknown };
   if (typeof then !== 'function') return result;
-  const error = asyncBodyError();
+  // Changes that the function makes after an `await` take effect on their own.
+  const error = withUnknownOutcome(asyncBodyError());
   // The rest of the function is not part of the transaction. Warn if it fails, since no caller sees that
   // error.
   if (types.isPromise(result)) {

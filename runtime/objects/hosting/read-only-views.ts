@@ -63,11 +63,8 @@ export function* deleteAllDue(
 
 /** Returns true if it has made progress, so that more entries may be due. */
 function deleteSomeDue(player: ObjectPlayer, now: number, position: Position): boolean {
-  if (player.failure() !== undefined) return false;
-  const [deadline = Number.POSITIVE_INFINITY, count] = [player.nextDeadline?.(), player.count?.()];
-  if (deadline > now) return false;
+  if (player.failure() !== undefined || (player.nextDeadline?.() ?? Infinity) > now) return false;
   const at = { position, from: position, index: 0, update: 0 };
-  for (const update of player.dueUpdates?.(now, DELETIONS_PER_STEP) ?? []) player.apply(update, at);
-  // A repeating job outlives its result, so the count alone does not show progress.
-  return player.count?.() !== count || player.nextDeadline?.() !== deadline;
+  const updates = player.dueUpdates?.(now, DELETIONS_PER_STEP) ?? [];
+  return updates.filter((update) => player.apply(update, at) !== false).length > 0;
 }

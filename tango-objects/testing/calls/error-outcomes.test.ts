@@ -130,6 +130,16 @@ test('an upgrade rejects with the very error that its step has thrown', async ()
   assert.is(TangoError.from(structuredClone(thrown)).outcome, 'unknown');
 });
 
+test('a transaction function that has returned a promise may still make changes', async () => {
+  const tango = await logs.open();
+  const counter = await tango.counter('counter');
+  const addLater = async (): Promise<number> => counter.add(await 1);
+  const outcomeOf = (body: () => unknown) => codeAndOutcomeOf(() => tango.transact(body));
+  assert.is(await outcomeOf(addLater), 'ERR_ASYNC_TRANSACTION not-applied');
+  assert.is(await outcomeOf(() => addLater()), 'ERR_ASYNC_TRANSACTION unknown');
+  assert.is(counter.value, 1);
+});
+
 test('work() is unknown, because it may have run jobs', async () => {
   const tango = await logs.open();
   const jobs = await tango.jobs('jobs');

@@ -261,4 +261,24 @@ calls('hides the result of a job after its keepMs', async () => {
   });
 });
 
+calls('hides many results of repeating jobs that expire at the same time', async () => {
+  const keys = Array.from({ length: 1100 }, (_, n) => `${n}`);
+  const write = async (tango: Tango): Promise<void> => {
+    const now = realNow();
+    Date.now = () => now;
+    const jobs = await tango.jobs('jobs');
+    await Promise.all(
+      keys.map((key) => jobs.add(1, { key, delayMs: 0, everyMs: 9 * HOUR_MS, keepMs: HOUR_MS })),
+    );
+    void jobs.work(() => 'result', { concurrency: 100 });
+    await Promise.all(keys.map((key) => jobs.result(key)));
+  };
+  await inBackup(write, async (tango) => {
+    const jobs = await tango.jobs('jobs');
+    assert.is(jobs.get('1099')?.result, 'result');
+    skipHours(2);
+    assert.is(jobs.get('1099')?.result, undefined);
+  });
+});
+
 calls.run();
