@@ -61,7 +61,9 @@ async function measureFigures(quick: boolean, title: string | undefined): Promis
   }
   const { processor, cores, memoryGib, system, node } = readMachine();
   const machine = `${processor}, ${cores} cores, ${memoryGib} GiB, ${system}, Node ${node}`;
-  const { text, missing } = writeFigures(page, results, `${machine}, commit ${commit}`, title);
+  const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const origin = `${machine}, tangolog ${version}, ${new Date().toISOString().slice(0, 10)}`;
+  const { text, missing } = writeFigures(page, results, origin, title);
   writeFileSync(quick ? join(folder, 'figures.md') : PAGE, text);
   if (!quick) writeFileSync(README, quoteFigures(readFileSync(README, 'utf8'), text));
   for (const { experiment, label } of missing) console.error(`missing: ${experiment}: ${label}`);

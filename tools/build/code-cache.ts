@@ -1,5 +1,5 @@
 /**
- * V8's code cache of a script, in a file next to the script (docs/start/install.md#code-cache).
+ * V8's code cache of a script, in a file next to the script (docs/reference/platforms.md#code-cache).
  *
  *   0          4       8
  *   ┌──────────┬───────┬───────────┐

@@ -2,9 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
-import * as assert from 'uvu/assert';
 import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
-import { installPages } from './install-lines.ts';
 import { ROOT, testPages } from './test-pages.ts';
 
 const { PAGE, PAGES } = process.env;
@@ -15,10 +13,6 @@ const { PAGE, PAGES } = process.env;
 const ALL_PAGES = IS_LONG || PAGES === 'all' || PAGE !== undefined;
 
 const docs = suite('docs');
-
-docs('the install commands use the repository URL from package.json', () => {
-  for (const { text, updatedText } of installPages()) assert.fixture(text, updatedText);
-});
 
 const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.md') && (ALL_PAGES || !name.includes('adapters')))
