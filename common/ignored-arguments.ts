@@ -1,7 +1,7 @@
 /**
  * Warns about an argument that a method does not use, although the caller seems to have meant it, as in
  * `set.add(value, { ttlMs })` or `set.clear(value)`. The call proceeds, because a method also receives
- * surplus arguments when it serves as a callback or an event listener (docs/guides/objects.md#arguments).
+ * surplus arguments when it serves as a callback or an event listener (docs/reference/objects.md#arguments).
  */
 import { constants } from 'node:os';
 import { show } from './arguments.ts';

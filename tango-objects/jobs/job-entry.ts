@@ -2,7 +2,7 @@
  * The jobs of a JobTable. An entry is replaced, never mutated, because the undo log and checkpoints in
  * progress share it.
  *
- * The vocabulary of this folder (docs/guides/jobs.md describes the behaviour):
+ * The vocabulary of this folder (docs/reference/jobs.md describes the behaviour):
  *
  *   take      To assign the next due job to a thread, which starts an attempt.
  *   worker    The session id under which a thread took a job. The job belongs to the thread, not the session.
@@ -165,7 +165,7 @@ class AnnotatedData {
 
 /**
  * Jobs by key. There may be millions of jobs that have never been taken, so they are not stored as JobEntry
- * objects: docs/guides/jobs.md promises about the size of a map entry. Each is packed into a row of
+ * objects: docs/reference/jobs.md promises about the size of a map entry. Each is packed into a row of
  * SortedEntries, whose three columns are named for their use in maps:
  *
  *                  value       version                                   deadline

@@ -116,7 +116,7 @@ function jobSize<T>(job: JobEntry<T>): number {
 
 /**
  * The largest outcome that is always accepted: characters of an error, or bytes of a result
- * (docs/guides/jobs.md).
+ * (docs/reference/jobs.md).
  */
 const SMALL_OUTCOME_MAX = 100;
 

@@ -1,7 +1,7 @@
 /**
  * A priority queue of the keys of waiting jobs, ordered by priority (highest first), due time and job
  * number. It is a sorted list that is split into pages, so an insertion moves only one page's elements, and
- * has the time and memory costs that docs/guides/jobs.md promises.
+ * has the time and memory costs that docs/reference/jobs.md promises.
  */
 import { countWhile } from '../collections/count-while.ts';
 
@@ -13,7 +13,7 @@ export interface Queued {
   readonly terms: { readonly priority: number };
 }
 
-/** Limits the elements that an add or a take moves, whatever the backlog (docs/guides/jobs.md#limits). */
+/** Limits the elements that an add or a take moves, whatever the backlog (docs/reference/jobs.md#limits). */
 const PAGE_JOBS_MAX = 256;
 
 /** One or more consecutive jobs of the same priority. Parallel arrays limit the cost to 16 bytes per job. */

@@ -5,7 +5,7 @@ import type { JobEntry } from './job-entry.ts';
 import { errorText, stackText } from './job-failure.ts';
 import type { JobsContext } from './jobs-context.ts';
 
-/** A queue warns about this many different errors in each period (docs/guides/jobs.md). */
+/** A queue warns about this many different errors in each period (docs/reference/jobs.md). */
 const [WARNINGS_MAX, PERIOD_MS] = [10, 60_000];
 
 type Queue = Pick<JobsContext<unknown>, 'name' | 'now'>;

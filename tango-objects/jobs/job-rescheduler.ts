@@ -18,7 +18,7 @@ import { rateOpensAt } from './queue-state.ts';
 const BATCH_SIZE = 256;
 /**
  * The minimum time between two repairs. It limits the writes if the clocks of two machines disagree. See
- * "Clocks" in docs/guides/jobs.md.
+ * "Clocks" in docs/reference/jobs.md.
  */
 const REPAIR_INTERVAL_MS = 1000;
 

@@ -3,7 +3,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { whenAborted } from '../../runtime/log/abort.ts';
 import { clearTimeout, setTimeout } from '../../shared-memory/real-time.ts';
 
-/** The delay before a failed write is repeated. See "Durability" in docs/guides/jobs.md. */
+/** The delay before a failed write is repeated. See "Durability" in docs/reference/jobs.md. */
 const REPEAT_MS = 500;
 /** The codes of errors after which the same change would fail again. */
 const PERMANENT_CODES: ReadonlySet<string> = new Set([

@@ -78,7 +78,7 @@ import { moveStart } from './start-permit.ts';
 export const THREAD_ENDED = 'the thread that ran it has ended';
 /**
  * An isolated job that had to start beside other jobs fails permanently after this many shared crashes. See
- * "Crashes" in docs/guides/jobs.md.
+ * "Crashes" in docs/reference/jobs.md.
  */
 const SHARED_CRASHES_MAX = 5;
 

@@ -28,7 +28,7 @@ import { WaitingJobs } from './waiting-jobs.ts';
 
 /**
  * How many failed jobs are retained, apart from kept failures and unscheduled cron jobs
- * (docs/guides/jobs.md).
+ * (docs/reference/jobs.md).
  */
 export const FAILED_MAX = 1000;
 /**

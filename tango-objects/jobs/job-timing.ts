@@ -17,7 +17,7 @@ import { repeats } from './job-terms.ts';
 
 /**
  * Clocks that differ by at most this much count as equal. It is part of the stored format. See "Clocks" in
- * docs/guides/jobs.md.
+ * docs/reference/jobs.md.
  */
 export const CLOCK_TOLERANCE_MS = 5000;
 

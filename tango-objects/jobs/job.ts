@@ -31,7 +31,7 @@ export class Job<T = unknown> {
   /**
    * The number of this attempt, starting at 1. An earlier attempt is not counted if an orderly stop, such
    * as `close()`, interrupted it. An attempt that ended in a crash may not be counted either, if another
-   * job could have caused the crash. See docs/guides/jobs.md.
+   * job could have caused the crash. See docs/reference/jobs.md.
    */
   readonly attempt: number;
   readonly #control: JobControl;

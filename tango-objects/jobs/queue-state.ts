@@ -13,13 +13,13 @@ export interface QueueState extends JobTotals {
   /**
    * The times that count against the rate limit, at most `limit.max`, in the order in which they were
    * recorded. They are split into slabs, so that a take copies only one slab and stays as cheap as
-   * docs/guides/jobs.md promises.
+   * docs/reference/jobs.md promises.
    */
   readonly starts: readonly (readonly number[])[];
   readonly startCount: number;
 }
 
-/** Limits the times that a take copies, whatever the rate limit (docs/guides/jobs.md#limits). */
+/** Limits the times that a take copies, whatever the rate limit (docs/reference/jobs.md#limits). */
 const SLAB_LENGTH_MAX = 256;
 
 export function newQueueState(): QueueState {

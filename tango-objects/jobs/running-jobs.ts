@@ -30,7 +30,7 @@ import { Slot, type SlotOwner, type TakeKind } from './thread-slots.ts';
 
 /**
  * How often the log is polled while jobs run. A wake-up for each append would slow down every writer.
- * docs/guides/jobs.md promises this interval.
+ * docs/reference/jobs.md promises this interval.
  */
 const POLL_MS = 20;
 

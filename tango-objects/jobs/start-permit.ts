@@ -10,7 +10,8 @@
  *
  * Every handler thus starts after its time was recorded, and before that time. The limit replaces a time only
  * `perMs` after it, so no period has more than `max` starts. Nothing has to be recorded after the start, so a
- * handler that blocks or kills its thread does not delay other threads. docs/guides/jobs.md states the rule.
+ * handler that blocks or kills its thread does not delay other threads. docs/reference/jobs.md states
+ * the rule.
  */
 import { MOVE_START, type MoveStart } from './job-operation.ts';
 import { delayAfterError, isPermanent } from './job-retries.ts';

@@ -2,7 +2,7 @@
  * Schedules the jobs of this thread across all jobs objects and logs. A crash kills all these jobs, so an
  * isolated job (a job suspected of crashing its thread) has to run apart from all of them. The thread
  * alternates between a batch of isolated jobs and a phase of ordinary jobs. A job blocks other jobs only
- * for a limited time, because it may run for hours, or wait for a job that it blocks. docs/guides/jobs.md
+ * for a limited time, because it may run for hours, or wait for a job that it blocks. docs/reference/jobs.md
  * states HOLD_MS and WAIT_MS under "Crashes".
  */
 import { isMainThread } from 'node:worker_threads';
@@ -17,8 +17,8 @@ const HOLD_MS = 10_000;
 const WAIT_MS = 1000;
 /**
  * The ordinary phase lasts as long as the batch before it, up to HOLD_MS. This is its minimum length, which
- * gives waiting callers time to notice the phase. docs/guides/jobs.md promises that ordinary jobs can start
- * between batches, and thread-slots.test.ts checks it.
+ * gives waiting callers time to notice the phase. docs/reference/jobs.md promises that ordinary jobs can
+ * start between batches, and thread-slots.test.ts checks it.
  */
 const ORDINARY_PHASE_MS_MIN = 100;
 

@@ -59,7 +59,7 @@ const END = 'end';
 /**
  * The most elements of one slice() that a transaction records as separate conflict keys. A longer slice
  * counts as a read of the whole list, because a commit record lists every key that was read
- * (docs/guides/objects.md).
+ * (docs/reference/objects.md).
  */
 const SLICE_KEYS_MAX = 64;
 
@@ -85,7 +85,7 @@ class OutOfBounds {
  * O(log n), a slice of m elements is O(log n + m), and iteration is O(n). In a transaction, reading an
  * element conflicts with `set` of that element and with every `insert`, `delete` and `clear`. A read of a
  * negative index, or of an index beyond the end, also conflicts with `push` and `append`. See
- * docs/guides/objects.md for the conflicts of the other methods. {@link TangoObject} lists the errors that
+ * docs/reference/objects.md for the conflicts of the other methods. {@link TangoObject} lists the errors that
  * every object can throw.
  */
 export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {

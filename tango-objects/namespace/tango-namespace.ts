@@ -112,8 +112,8 @@ export interface NodeState<T = unknown> {
  * `tango.sync()` first to see the changes of other processes. Reading or changing one node costs O(1).
  * While there are watches, a change costs O(depth).
  *
- * See docs/guides/namespace.md for conflicts and the differences from ZooKeeper, and {@link TangoObject}
- * for the errors that every object can throw.
+ * See docs/guides/namespace.md for the differences from ZooKeeper, docs/reference/objects.md for conflicts,
+ * and {@link TangoObject} for the errors that every object can throw.
  *
  * @example
  * ```js

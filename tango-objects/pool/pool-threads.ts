@@ -19,7 +19,7 @@ import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './tas
 const LOAD_MS_MAX = 10_000;
 /**
  * How long running tasks get to return when the pool closes, after their jobs were aborted
- * (docs/guides/jobs.md).
+ * (docs/reference/jobs.md).
  */
 const JOB_GRACE_MS = 1000;
 

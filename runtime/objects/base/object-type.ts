@@ -29,7 +29,7 @@ export interface ObjectType<O> {
    * static field, and increase it when either changes. {@link TangoObject.restore} receives the version that
    * wrote a state. Once a class has opened an object, classes with a lower version fail on that object with
    * `ERR_OLD_VERSION`. The field is ignored if it has any other value, or if the class has the `typeName` of
-   * a built-in type. See docs/guides/objects.md.
+   * a built-in type. See docs/guides/custom-objects.md.
    * @default 0
    */
   readonly version?: unknown;

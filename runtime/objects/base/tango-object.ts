@@ -11,7 +11,7 @@ import { ReplicatedObject } from './replicated-object.ts';
  * an operation from the log, the object fails with `ERR_CORRUPT`. The object also fails if a checkpoint
  * shows that its state differs between threads, but only states of up to 64 KiB are compared. Other objects
  * are not affected. The optional static members `typeName`, `version` and `describe` are described in
- * {@link ObjectType}. See docs/guides/objects.md.
+ * {@link ObjectType}. See docs/guides/custom-objects.md.
  *
  * The errors below apply to every object, including the built-in ones. Reads and `Sync` methods throw them,
  * and async methods reject with them.

@@ -10,26 +10,29 @@
  * little from stopping the producers. Its window then doubles. The number of removals in a share cannot show
  * this, because a garbage collection or a busy machine also reduces it.
  *
- * "Producers and consumers" in docs/guides/performance.md promises this behaviour, and
- * consumer-share.test.ts checks it.
+ * Producers thus pause for about half of the time. Producers in other processes of a shared store are not
+ * affected: they alternate with the consumer at the write lock.
+ *
+ * "Producers and consumers" in docs/guides/performance.md promises that producers slow down, but hardly for a
+ * slow consumer. consumer-share.test.ts checks both.
  */
 import { performance } from '../../../shared-memory/real-time.ts';
 import type { StreamId } from '../records/log.ts';
 import { CONSUMER_SHARE_MS_MAX } from './priority.ts';
 import type { ThreadContext } from './thread-context.ts';
 
-/** The shortest window, and the shortest share. The guide promises pauses of 4 to 16 ms. */
+/** The shortest window, and the shortest share. A producer usually pauses for 4 to 16 ms. */
 const PHASE_MS_MIN = 4;
-/** The longest window. The guide promises that a slow consumer stops producers about four times a second. */
+/** The longest window. A slow consumer therefore stops producers about four times a second. */
 const WINDOW_MS_MAX = 256;
 /**
- * A consumer is slow if most removals in its share take this long, or if it is idle for this long. The guide
- * states this time, and consumer-share.test.ts checks that such a consumer hardly stops the producer.
+ * A consumer is slow if most removals in its share take this long, or if it is idle for this long.
+ * consumer-share.test.ts checks that such a consumer hardly stops the producer.
  */
 const SLOW_MS = 1;
 /**
- * The growth of the backlog that justifies stopping the producers. The guide promises that they pause only
- * while the backlog grows quickly, and fair-shares.test.ts checks it.
+ * The growth of the backlog that justifies stopping the producers. They pause only while
+ * the backlog grows quickly, and fair-shares.test.ts checks it.
  */
 const GROWTH_MIN = 64;
 

@@ -3,7 +3,7 @@ import type { TangoErrorCode } from '../../../common/tango-error.ts';
 
 /**
  * The maximum nesting depth of an application value. Deeper nesting is rejected as a likely mistake.
- * docs/guides/objects.md states this limit and KEY_BYTES_MAX.
+ * docs/reference/objects.md states this limit and KEY_BYTES_MAX.
  */
 export const DEPTH_MAX = 100;
 /**
