@@ -19,8 +19,8 @@
  * During open(), the owner takes the lock from JOURNAL, and returns it once the open has succeeded. If the
  * disk was too full for the opening batch, it leaves UNOPENED, and the journal writes that batch first.
  *
- * A shared store does not use this lock, and leaves it FREE. Its write lock is a kernel lock
- * (protocol.md#shared-store).
+ * A shared store does not use this lock, and leaves it FREE. Its write lock is in the lock page
+ * (protocol.md#lock-page).
  */
 import { WRITE_LOCK_OFFSET } from './sequencer-layout.ts';
 import { LONG_BYTES } from './words.ts';
