@@ -33,7 +33,7 @@ import type { Slot } from './thread-slots.ts';
 
 /**
  * A job's function typically reads `job.signal` twice: to test `aborted`, and to add a listener. Further
- * reads count as polling, for which `job.signal` promises to check the log (docs/reference/api.md).
+ * reads count as polling, for which `job.signal` promises to check the log (docs/reference/api/jobs.md).
  */
 const SUBSCRIPTION_READS = 2;
 const LATE_PREFIX = 'after the job had finished: ';

@@ -3,7 +3,10 @@ import { inspect } from 'node:util';
 import { isError } from '../../common/sandbox.ts';
 import type { JobEntry } from './job-entry.ts';
 
-/** Limits in characters: for one error without its causes, and for the whole text (docs/reference/api.md). */
+/**
+ * Limits in characters: for one error without its causes, and for the whole text
+ * (docs/reference/api/jobs.md).
+ */
 const PART_LENGTH_MAX = 1000;
 const TEXT_LENGTH_MAX = 4000;
 /** How many errors are read, and how many of them are shown. A part is one error without its causes. */

@@ -146,7 +146,7 @@ interface JobField<Value extends FieldValue> {
   check(name: string, value: unknown): void;
 }
 
-/** docs/reference/api.md states these four limits. */
+/** docs/reference/api/jobs.md states these four limits. */
 const PRIORITY_MAX = 1000;
 const RETRIES_MAX = 1_000_000;
 const KEY_LENGTH_MAX = 1024;

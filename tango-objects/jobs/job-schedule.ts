@@ -8,7 +8,7 @@ import { blankTerms, type JobTerms, readFields, repeats } from './job-terms.ts';
 import { movedBack, restored, timed, timingAt } from './job-timing.ts';
 import type { JobSchedule } from './job-types.ts';
 
-/** The default of `backoffMsMax` (docs/reference/api.md). A `backoffMs` above it is used unchanged. */
+/** The default of `backoffMsMax` (docs/reference/api/jobs.md). A `backoffMs` above it is used unchanged. */
 const BACKOFF_MS_MAX = 3_600_000;
 /** Keeps the factor finite: 2 ** 1024 times a backoff of 0 is NaN. */
 const DOUBLINGS_MAX = 40;

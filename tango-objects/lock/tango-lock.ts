@@ -28,7 +28,7 @@ export interface LockOptions extends ObjectOptions {
   readonly permits?: number | undefined;
 }
 
-/** The limit for `permits` (docs/reference/api.md). */
+/** The limit for `permits` (docs/reference/api/locks.md). */
 const PERMITS_MAX = 65_536;
 
 /**

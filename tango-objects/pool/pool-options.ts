@@ -13,7 +13,7 @@ import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 import { throwIfBun } from '../../common/other-runtimes.ts';
 import { TangoError } from '../../common/tango-error.ts';
 
-/** docs/reference/api.md states these limits and defaults. */
+/** docs/reference/api/pools.md states these limits and defaults. */
 export const POOL_THREADS_MAX = 1024;
 const IDLE_MS_DEFAULT = 10_000;
 const IDLE_MS_MAX = 3_600_000;

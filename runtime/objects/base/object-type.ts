@@ -71,7 +71,7 @@ export const HIDDEN_TYPES: ReadonlyMap<unknown, string> = new Map([
   [UPGRADES_NAME, 'register'],
 ]);
 
-/** The limit for object names, and for `typeName` (docs/reference/api.md). */
+/** The limit for object names, and for `typeName` (docs/reference/api/custom-objects.md). */
 const NAME_BYTES_MAX = 1024;
 
 /** Returns the methods to name in the error for an invalid `type`: the missing ones, or else all three. */

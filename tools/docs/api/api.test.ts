@@ -1,11 +1,11 @@
 /** Checks the API reference. `FILES=map/` limits the comments that are checked to matching paths. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ROOT } from '../test-pages.ts';
 import { examplesOf } from './markdown.ts';
-import { anchorOf, renderPages } from './pages.ts';
+import { anchorOf, FOLDER, renderPages } from './pages.ts';
 import { type Documentable, documentables, readApi } from './read-api.ts';
 import { runExamples } from './run-examples.ts';
 
@@ -53,6 +53,11 @@ api('is up to date', () => {
     ([path, text]) => readFileSync(join(ROOT, path), 'utf8') !== text,
   );
   assertNone(stale.map(([path]) => `${path} is stale. Run \`npm run docs\`.`));
+});
+
+api('has no page without a topic', () => {
+  const paths = readdirSync(join(ROOT, FOLDER)).map((name) => `${FOLDER}/${name}`);
+  assertNone(paths.filter((path) => !pages.has(path)).map((path) => `Delete ${path}.`));
 });
 
 api.run();

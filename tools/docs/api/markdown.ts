@@ -133,7 +133,7 @@ function paragraphsOf(part: DeclarationReflection | SignatureReflection, links: 
 function textOf(parts: readonly CommentDisplayPart[], links: Links): string {
   const texts = parts.map((part) => {
     if (part.kind === 'text') {
-      return part.text.replace(/\bdocs\/([\w/-]+\.md)(#[\w-]+)?/g, '[$1](../$1$2)');
+      return part.text.replace(/\bdocs\/([\w/-]+\.md)(#[\w-]+)?/g, '[$1](../../$1$2)');
     }
     if (part.kind !== 'inline-tag') return part.text;
     const url = part.target instanceof Reflection ? links(part.target) : undefined;
