@@ -1,0 +1,52 @@
+# See docs/internals/testing.md#hosted-workflow.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    # .ci/run installs Debian packages as root.
+    container:
+      image: node:20-bookworm
+      # The tests kill processes, which init must reap. They also create namespaces, install their own system
+      # call filters, and put stores into /dev/shm.
+      options: --init --cap-add SYS_ADMIN --security-opt seccomp=unconfined --shm-size 4g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      # .ci/run installs further versions of Node from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run
+
+  install:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+        node: [20, 24]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: ${{ matrix.node }}
+      - name: Install the package, and run the README's program
+        run: .ci/install
+        shell: bash
