@@ -30,6 +30,10 @@ export interface Table {
   readonly buffer: SharedArrayBuffer;
 }
 
+/** The memory, or NO_MEMORY if the registry could not allocate it. */
+type Reply = SharedArrayBuffer | typeof NO_MEMORY;
+const NO_MEMORY = 'no memory';
+
 type Request = { kind: 'request'; id: TableId; replyTo: string; repeats: number };
 type RegistryMessage =
   | Request
@@ -51,7 +55,7 @@ export class TableRequest {
   readonly #id: TableId;
   readonly #replyTo: string;
   readonly #replies: BroadcastChannel;
-  #buffer: SharedArrayBuffer | undefined;
+  #reply: Reply | undefined;
   #sent = 0;
 
   /** @param registries See LogBuffers.tableChannel. */
@@ -62,7 +66,7 @@ export class TableRequest {
     this.#replyTo = `${registries}/${randomUUID()}`;
     this.#replies = new BroadcastChannel(this.#replyTo);
     this.#replies.onmessage = (event) => {
-      this.#buffer ??= (event as MessageEvent).data;
+      this.#reply ??= (event as MessageEvent).data;
     };
     this.#replies.unref();
   }
@@ -73,18 +77,23 @@ export class TableRequest {
     post(this.#registries, { kind: 'request', id, replyTo, repeats });
   }
 
-  /** Returns the memory, or undefined if no reply has arrived yet. */
-  poll(): SharedArrayBuffer | undefined {
-    this.#buffer ??= receiveMessageOnPort(this.#replies as unknown as MessagePort)?.message;
-    return this.#buffer;
+  /** Returns whether a reply has arrived. */
+  poll(): boolean {
+    this.#reply ??= receiveMessageOnPort(this.#replies as unknown as MessagePort)?.message;
+    return this.#reply !== undefined;
+  }
+
+  /** The memory. Undefined before the reply, and if the registry could not allocate it. */
+  get buffer(): SharedArrayBuffer | undefined {
+    return this.#reply === NO_MEMORY ? undefined : this.#reply;
   }
 
   /** Must be called: a reply that waits in an open channel keeps its table in memory. */
   close(): void {
     this.#replies.close();
-    if (this.#sent > 1 && this.#buffer !== undefined)
-      post(this.#registries, { kind: 'chosen', id: this.#id, buffer: this.#buffer });
-    this.#buffer = undefined;
+    if (this.#sent > 1 && this.buffer !== undefined)
+      post(this.#registries, { kind: 'chosen', id: this.#id, buffer: this.buffer });
+    this.#reply = undefined;
   }
 }
 
@@ -160,7 +169,7 @@ class TableRegistry {
       ? repeats > 0
       : this.#deferred === undefined || repeats >= REPEATS_WITHOUT_STANDBY;
     const table = this.#tables.get(keyOf(id)) ?? (mayAllocate ? this.#tryAllocate(id) : undefined);
-    if (table !== undefined) post(replyTo, table.buffer);
+    if (table !== undefined || mayAllocate) post(replyTo, table?.buffer ?? NO_MEMORY);
     else this.#deferred?.push(request);
   }
 
@@ -169,7 +178,7 @@ class TableRegistry {
     try {
       buffer = allocateTable(id.bytes);
     } catch {
-      // The requesting thread tries the allocation itself, and reports the error.
+      // The requesting thread tries the allocation itself, or continues without the memory.
       return undefined;
     }
     const table = this.#add(id, buffer);
@@ -226,7 +235,7 @@ function keyOf({ position, name = '' }: TableId): string {
 }
 
 /** Sends one message, and closes the channel at once so that it receives none. */
-function post(name: string, message: RegistryMessage | SharedArrayBuffer): void {
+function post(name: string, message: RegistryMessage | Reply): void {
   const channel = new BroadcastChannel(name);
   channel.postMessage(message);
   channel.close();

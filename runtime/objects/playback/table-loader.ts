@@ -45,8 +45,8 @@ export function tableIdOf({ object, parts, bytes }: Section): TableId {
 }
 
 /**
- * Returns the memory that all threads of the process use for `id`, or undefined if there is no registry or
- * none answers. Throws ERR_OUT_OF_MEMORY.
+ * Returns the memory that all threads of the process use for `id`, or undefined if no registry answers or
+ * the registry is out of memory. Throws ERR_OUT_OF_MEMORY if this thread's own allocation fails.
  */
 export function* sharedMemoryOf(
   client: LogClient,
@@ -61,12 +61,12 @@ export function* sharedMemoryOf(
   while (memory.threads.hasStandIn(0) && context.now() < startedMs) yield { pauseMs: 1 };
   const request = new TableRequest(memory.tableChannel, id);
   try {
-    for (let sent = 0; sent < REQUESTS_MAX && request.poll() === undefined; sent++) {
+    for (let sent = 0; sent < REQUESTS_MAX && !request.poll(); sent++) {
       request.send();
       const endMs = context.now() + REPEAT_MS;
-      while (request.poll() === undefined && context.now() < endMs) yield { pauseMs: POLL_MS };
+      while (!request.poll() && context.now() < endMs) yield { pauseMs: POLL_MS };
     }
-    return request.poll();
+    return request.buffer;
   } finally {
     request.close();
   }
