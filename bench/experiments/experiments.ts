@@ -20,6 +20,7 @@ import { experiment as dashboard } from './objects/dashboard.bench.ts';
 import { experiment as elements } from './objects/elements.bench.ts';
 import { experiment as expiry } from './objects/expiry.bench.ts';
 import { experiment as growth } from './objects/growth.bench.ts';
+import { experiment as indexReaders } from './objects/index-readers.bench.ts';
 import { experiment as largeMaps } from './objects/large-maps.bench.ts';
 import { experiment as largeObjects } from './objects/large-objects.bench.ts';
 import { experiment as pool } from './objects/pool.bench.ts';
@@ -64,6 +65,7 @@ export const experiments: readonly Experiment[] = [
   object.plainLoops,
   size,
   largeMaps,
+  indexReaders,
   largeObjects,
   namespace,
   ledgers,

@@ -1,5 +1,5 @@
 /**
- * The stores that the experiments `size`, `large-maps` and `overhead` compare, each in a new process: this
+ * The stores that experiments such as `size` and `large-maps` compare, each in a new process: this
  * build, a peer if it is installed, and the built checkout at the path TANGOLOG_BASELINE, named after its
  * folder. The measuring processes import this file too, so it loads no store until it is asked to.
  */
