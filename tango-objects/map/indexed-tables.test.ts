@@ -1,13 +1,13 @@
 /** Compares the indexed queries of table-backed maps with the queries of small maps, on real logs. */
 import { deepStrictEqual } from 'node:assert';
 import { setImmediate } from 'node:timers/promises';
-import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
 import type { ViewEntries } from '../tables/table-access.ts';
 import type { Tango } from '../tango.ts';
+import { atLocation, LogLocations } from '../testing/contract/places.ts';
 import {
   ITEM_INDEXES,
   type Item,
@@ -21,7 +21,8 @@ import { TangoSortedMap } from './tango-sorted-map.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 8 * MIB, attachMax: 16, link: 'direct' });
-const indexedTables = suite('indexed tables');
+const locations = new LogLocations();
+const indexedTables = logs.suite('indexed tables');
 const RUNS = amount('RUNS', { short: 2, long: 10 });
 const ROUNDS = 5;
 const STEPS_PER_ROUND = 40;
@@ -33,7 +34,7 @@ const CODEC: ValueCodec<Item> = {
   decode: (bytes) => decodeValue(bytes) as Item,
 };
 
-indexedTables.after.each(() => logs.close());
+indexedTables.after(() => locations.close());
 
 type ItemMap = TangoMap<number, Item> | TangoSortedMap<number, Item>;
 type Kind = 'map' | 'sortedMap';
@@ -47,11 +48,12 @@ interface Side {
 
 type Step = (side: Side) => void;
 
-async function openLog(tableBytes: number): Promise<Tango> {
+/** Without a `place`, the log of the short run has no registries, so its clients share no cache. */
+async function openLog(tableBytes: number, place?: string): Promise<Tango> {
   const before = process.env.TANGOLOG_TEST_TABLE_BYTES;
   process.env.TANGOLOG_TEST_TABLE_BYTES = String(tableBytes);
   try {
-    return await logs.open();
+    return await (place ? logs.openWithThreads(await locations.newLog(place)) : logs.open());
   } finally {
     process.env.TANGOLOG_TEST_TABLE_BYTES = before ?? '';
   }
@@ -85,8 +87,11 @@ function randomTransaction(random: Random, depth: number): Step {
   const steps = Array.from({ length: 6 }, () => randomStep(random, depth));
   const isRolledBack = random.chance(0.5);
   return (side) => {
+    const { length } = side.readers;
     try {
       side.tango.transactSync(() => {
+        // Over etcd, a function that has thrown may run again. Discard the queries of the earlier attempt.
+        side.readers.length = length;
         for (const step of steps) step(side);
         if (isRolledBack) throw ROLLBACK;
       });
@@ -97,7 +102,7 @@ function randomTransaction(random: Random, depth: number): Step {
 }
 
 /** Returns the number of different tables that the queries ran on. */
-async function run(kind: Kind, random: Random, hasCodec: boolean): Promise<number> {
+async function run(kind: Kind, random: Random, hasCodec: boolean, place?: string): Promise<number> {
   const options: MapOptions<number, Item> = {
     indexes: ITEM_INDEXES,
     codec: hasCodec ? CODEC : undefined,
@@ -105,10 +110,8 @@ async function run(kind: Kind, random: Random, hasCodec: boolean): Promise<numbe
   const openMap = (tango: Tango): Promise<ItemMap> =>
     kind === 'map' ? tango.map('items', options) : tango.sortedMap('items', options);
   const sides: Side[] = [];
-  for (const tableBytes of [512, 64 * MIB]) {
-    const tango = await openLog(tableBytes);
+  for (const tango of [await openLog(512, place), await openLog(64 * MIB)])
     sides.push({ tango, map: await openMap(tango), readers: [] });
-  }
   const [large, small] = sides;
   const tables = new Set<unknown>();
   for (let round = 0; round < ROUNDS; round++) {
@@ -148,19 +151,25 @@ async function run(kind: Kind, random: Random, hasCodec: boolean): Promise<numbe
 }
 
 for (const kind of ['map', 'sortedMap'] as const) {
-  indexedTables(`a table-backed ${kind} answers indexed queries like a small one`, async () => {
-    let tables = 0;
-    for (let seed = SEED; seed < SEED + RUNS; seed++) {
-      try {
-        tables += await run(kind, new Random(seed), seed % 2 === 0);
-      } catch (cause) {
-        throw new Error(`again with: SEED=${seed} RUNS=1 node ${process.argv[1]}\n${cause}`);
-      }
-      await logs.close();
-    }
-    // A rebase runs in the background, so a single run may end before it does.
-    assert.ok(tables > RUNS, `the map must have been rebased: tables=${tables}`);
-  });
+  for (const place of [undefined, 'in memory', 'over etcd']) {
+    const where = place ?? 'without caches';
+    atLocation(where, indexedTables)(
+      `a table-backed ${kind} answers like a small one, ${where}`,
+      async () => {
+        let tables = 0;
+        for (let seed = SEED; seed < SEED + RUNS; seed++) {
+          try {
+            tables += await run(kind, new Random(seed), seed % 2 === 0, place);
+          } catch (cause) {
+            throw new Error(`again with: SEED=${seed} RUNS=1 node ${process.argv[1]}\n${cause}`);
+          }
+          await logs.close();
+        }
+        // A rebase runs in the background, so a single run may end before it does.
+        assert.ok(tables > RUNS, `the map must have been rebased: tables=${tables}`);
+      },
+    );
+  }
 }
 
 indexedTables('an index reports the key -0 as 0, with and without a table', async () => {

@@ -41,7 +41,7 @@ export interface Access {
 /** Gives the result of each access of the running thread, or throws to stop the thread there. */
 export type Recorder = (access: Access) => unknown;
 
-type View = Int32Array | BigInt64Array | Uint8Array | Float64Array;
+type View = Int32Array | BigInt64Array | Uint8Array | Uint16Array | Float64Array;
 type Element = number | bigint;
 /** A common type for views of numbers and views of BigInts. */
 type Elements = View & Record<number, Element>;
@@ -59,7 +59,7 @@ const realAtomics = {
   waitAsync: Atomics.waitAsync,
   notify: Atomics.notify,
 };
-const realViews = { Int32Array, BigInt64Array, Uint8Array, Float64Array };
+const realViews = { Int32Array, BigInt64Array, Uint8Array, Uint16Array, Float64Array };
 const RealWords = Int32Array;
 
 const PLAIN: ReadonlySet<AccessKind> = new Set(['read', 'write']);

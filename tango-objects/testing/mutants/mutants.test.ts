@@ -9,6 +9,7 @@ import { NOTICE_MUTANTS } from './notice-mutants.ts';
 import { OBJECT_MUTANTS } from './object-mutants.ts';
 import { REBASE_MUTANTS } from './rebase-mutants.ts';
 import { ROUND_MUTANTS } from './round-mutants.ts';
+import { SHARED_CHANGE_MUTANTS } from './shared-change-mutants.ts';
 import { STORED_INDEX_MUTANTS } from './stored-index-mutants.ts';
 import { TRIM_MUTANTS } from './trim-mutants.ts';
 import { UPGRADE_MUTANTS } from './upgrade-mutants.ts';
@@ -22,6 +23,7 @@ testMutants(mutants, [
   ...NOTICE_MUTANTS,
   ...OBJECT_MUTANTS,
   ...REBASE_MUTANTS,
+  ...SHARED_CHANGE_MUTANTS,
   ...STORED_INDEX_MUTANTS,
   ...FILE_TABLE_MUTANTS,
   ...VERSION_MUTANTS,
