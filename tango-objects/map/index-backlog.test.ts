@@ -61,7 +61,7 @@ async function workOfQuery(map: Items, expected: readonly number[]): Promise<num
     async () =>
       counts.push(await countCalls(target, name, body));
   let run = counted(ChangedEntries.prototype, 'settle', () => assert.equal(query(map), expected));
-  run = counted(HashedRows.prototype, 'tryAdd', run);
+  run = counted(HashedRows.prototype, 'add', run);
   run = counted(SortedChanges.prototype, 'tryAdd', run);
   await counted(LiveRanks.prototype, 'setMasked', run)();
   return Math.max(...counts);
@@ -133,6 +133,15 @@ for (const [name, [change, expected]] of Object.entries(CHANGES)) {
     assert.ok(work < STALE_ENTRIES_MAX, `entries=${work}`);
   });
 }
+
+test('the work of a query does not grow with the changes that it has indexed before', async () => {
+  const { map } = await tabled();
+  query(map);
+  for (let count = 100; count < COUNT; count += 100) {
+    await Promise.all(KEYS.slice(count - 100, count).map((key) => map.set(key, 1)));
+    assert.is(await workOfQuery(map, [COUNT - count, count]), 100);
+  }
+});
 
 test('a first query during a rebase also prepares the next table', async () => {
   const { map } = await tabled();
