@@ -10,6 +10,7 @@ import { suite } from 'uvu';
 import { attach, open, type Tango, type TangoSortedMap } from '../../index.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../runtime/cluster/testing/etcd-cluster.ts';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
+import { freeze, unfreeze } from '../../shared-memory/testing/freeze.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { Peer } from '../../tango-objects/testing/processes/peer.ts';
 import type { PeerScope } from '../../tango-objects/testing/processes/peer-worker.ts';
@@ -180,13 +181,13 @@ for (const [name, subjectOf] of Object.entries(SUBJECTS)) {
   test(`${name}: with stale, reads do not need etcd`, async (here) => {
     const subject = subjectOf(here, { stale: true });
     await subject.add();
-    etcd.members[0].pause();
+    await freeze(etcd.members[0].pid);
     try {
       for (const [call, read] of Object.entries(subject.reads)) {
         assert.ok(await within(10_000, call, read()), call);
       }
     } finally {
-      etcd.members[0].resume();
+      unfreeze(etcd.members[0].pid);
     }
   });
 }
@@ -254,12 +255,12 @@ test('level: iterators and snapshots see earlier writes but no later ones', asyn
 test('level: a signal aborts the wait for etcd', async (here) => {
   const database = new TangoLevel(here);
   await database.open();
-  etcd.members[0].pause();
+  await freeze(etcd.members[0].pid);
   try {
     const aborted = database.keys({ signal: AbortSignal.timeout(5) }).all();
     await assert.rejects(within(10_000, 'the abort', aborted), { code: 'LEVEL_ABORTED' });
   } finally {
-    etcd.members[0].resume();
+    unfreeze(etcd.members[0].pid);
   }
 });
 

@@ -1,6 +1,6 @@
 /**
  * Runs a private etcd cluster for a test or a benchmark, on loopback and with its own data folder. Members
- * can be killed, paused and restarted. No process or data outlives the test, even if the test is killed.
+ * can be killed and restarted. No process or data outlives the test, even if the test is killed.
  *
  * `tangolog bench` loads this module, so it must print nothing. Tests import it through etcd-cluster.ts.
  */
@@ -64,13 +64,9 @@ export class Member {
     await gone;
   }
 
-  /** Suspends the member, leaving its connections open. */
-  pause(): void {
-    process.kill(this.#pid, 'SIGSTOP');
-  }
-
-  resume(): void {
-    process.kill(this.#pid, 'SIGCONT');
+  /** The process ID of etcd. It changes with each start(). */
+  get pid(): number {
+    return this.#pid;
   }
 
   /** Returns the end of the member's log output. */

@@ -3,6 +3,7 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
+import { freeze, unfreeze } from '../../../shared-memory/testing/freeze.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { appendText, type Opened, opened } from './cluster-contract.ts';
 import { EtcdAdmin } from './etcd-admin.ts';
@@ -120,9 +121,9 @@ inLongRun(test)('the log continues while members are paused under load', async (
     await appendsMore(load, 20);
     // Pause followers too.
     const member = i % 2 === 0 ? await findLeader() : cluster.members[i % 3];
-    member.pause();
+    await freeze(member.pid);
     await appendsMore(load, 20);
-    member.resume();
+    unfreeze(member.pid);
   }
   await load.end();
   await load.check();
@@ -248,14 +249,14 @@ test(`all processes see one log under random faults (SEED=${SEED})`, async () =>
     const ms = random.below(1500);
     const what = random.pick(['kill', 'pause', 'cut', 'break', 'trim', 'compact']);
     if (what === 'kill') await member.kill();
-    if (what === 'pause') member.pause();
+    if (what === 'pause') await freeze(member.pid);
     if (what === 'cut') link.cut();
     if (what === 'break') link.break();
     if (what === 'trim') await log.trim((seen.batches.at(-1)?.position ?? 0) - 50).catch(() => {});
     if (what === 'compact') await admin.compact().catch(() => {});
     await new Promise((resolve) => setTimeout(resolve, ms));
     if (what === 'kill') await member.start();
-    if (what === 'pause') member.resume();
+    if (what === 'pause') unfreeze(member.pid);
     if (what === 'cut') link.restore();
   }
   await appendsMore(load, 20);

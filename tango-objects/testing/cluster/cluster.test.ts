@@ -10,6 +10,7 @@ import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cl
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { freeze, unfreeze } from '../../../shared-memory/testing/freeze.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
@@ -182,7 +183,7 @@ inLongRun(test)('calls time out when neither the gateway nor etcd is available',
   const append = (): Promise<unknown> => one.log.append(Buffer.from('x'));
   await append();
   const [member] = etcd.members;
-  member.pause();
+  await freeze(member.pid);
   try {
     await one.kill('gateway');
     const asking = [() => one.sync(), () => one.log.trimPrefix(1), () => one.transact(() => 0)];
@@ -198,7 +199,7 @@ inLongRun(test)('calls time out when neither the gateway nor etcd is available',
     await one.kill('gateway');
     assert.is(await codeOf(() => one.transactSync(() => 0)), 'ERR_TIMEOUT');
   } finally {
-    member.resume();
+    unfreeze(member.pid);
   }
   await until('appends succeed again', async () => (await codeOf(append)) === 'none');
 });

@@ -10,6 +10,7 @@ import type { Worker } from 'node:worker_threads';
 import { Random } from '../../../actors/simulation/random.ts';
 import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
+import { freeze, unfreeze } from '../../../shared-memory/testing/freeze.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { ProcessLoad } from '../processes/process-load.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
@@ -56,9 +57,9 @@ function work(load: ProcessLoad): Promise<void> {
       const kind = random.below(8);
       if (kind === 0) await load.startProcess(random.below(PROCESSES), options);
       else if (kind === 1) {
-        member.pause();
+        await freeze(member.pid);
         await work(load);
-        member.resume();
+        unfreeze(member.pid);
       } else if (kind === 2) {
         await Promise.all([member.kill(), next.kill()]);
         await Promise.all([member.start(), next.start()]);

@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert';
 import type { Random } from '../../../actors/simulation/random.ts';
 import { withEtcd } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
+import { freeze, unfreeze } from '../../../shared-memory/testing/freeze.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import type { MapChange } from '../../base/change-types.ts';
 import { atLocation, LOCATIONS, LogLocations } from '../contract/places.ts';
@@ -84,7 +85,7 @@ withEtcd(inLongRun(stress))('reading an expired entry does not wait for etcd', a
   await map.set('a', 1, { ttlMs: 3_600_000 });
   await other.sync();
   const { now } = Date;
-  places.etcd?.members[0].pause();
+  await freeze(places.etcd!.members[0].pid);
   try {
     Date.now = () => now() + 3_600_000;
     assert.is(map.get('a'), undefined);
@@ -92,7 +93,7 @@ withEtcd(inLongRun(stress))('reading an expired entry does not wait for etcd', a
     assert.equal([map.get('a'), map.size], [undefined, 1]);
   } finally {
     Date.now = now;
-    places.etcd?.members[0].resume();
+    unfreeze(places.etcd!.members[0].pid);
   }
   await until('the fastest clock has decided', () => !same.has('a'));
 });

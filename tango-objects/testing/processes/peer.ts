@@ -7,12 +7,13 @@
  * A function is sent as source text, so it can use only its arguments and globals, and no `using`.
  */
 
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import type { AttachOptions, TangoHandle } from 'tangolog';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import { freeze, unfreeze, untilFrozen } from '../../../shared-memory/testing/freeze.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { PeerReply, PeerRequest, PeerScope } from './peer-worker.ts';
 
@@ -141,18 +142,16 @@ export class Peer {
     await within(CALL_MS_MAX, 'the exit of a peer', this.exited);
   }
 
-  async stop(): Promise<void> {
-    process.kill(this.pid, 'SIGSTOP');
-    await this.untilStopped();
+  stop(): Promise<void> {
+    return freeze(this.pid);
   }
 
   untilStopped(): Promise<void> {
-    const state = (): string => `${execFileSync('ps', ['-o', 'state=', '-p', `${this.pid}`])}`;
-    return until('the process has stopped', () => state().includes('T'));
+    return untilFrozen(this.pid);
   }
 
   resume(): void {
-    process.kill(this.pid, 'SIGCONT');
+    unfreeze(this.pid);
   }
 }
 
