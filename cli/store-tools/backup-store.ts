@@ -4,18 +4,14 @@ import type { ReportProgress } from '../../common/text/progress.ts';
 import { reportReads } from '../../runtime/read-only-log.ts';
 import { type Ownership, ownershipOfCopy } from '../../runtime/store/file-ownership.ts';
 import type { OpenFile } from '../../runtime/store/file-system.ts';
+import { STORE_NAME } from '../../runtime/store/file-system.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 import {
   acquireDirectory,
   checkHasNoStore,
   directoryError,
 } from '../../runtime/store/store-directory.ts';
-import {
-  installStore,
-  NEW_NAME,
-  removeTemporaryStore,
-  STORE_NAME,
-} from '../../runtime/store/store-file.ts';
+import { installStore, NEW_NAME, removeTemporaryStore } from '../../runtime/store/store-file.ts';
 import type { StoreContents } from '../../runtime/store/store-scanner.ts';
 
 /**

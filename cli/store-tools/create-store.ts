@@ -5,9 +5,8 @@ import { TangoError } from '../../common/tango-error.ts';
 import { retryWhileBusy } from '../../runtime/store/busy-files.ts';
 import { lockDirectory, noSpaceError } from '../../runtime/store/directory-lock.ts';
 import { DiskFolder, makeFolder } from '../../runtime/store/disk-folder.ts';
-import { isFull } from '../../runtime/store/file-system.ts';
+import { isFull, STORE_NAME } from '../../runtime/store/file-system.ts';
 import { directoryError, hasStore } from '../../runtime/store/store-directory.ts';
-import { STORE_NAME } from '../../runtime/store/store-file.ts';
 
 /** The subfolder in which the store is built. If an import is killed, the next import removes the folder. */
 const UNFINISHED = 'import.unfinished';

@@ -16,9 +16,10 @@ import { SimulatedMachine } from '../../runtime/processes/testing/simulation/sim
 import { smallLog } from '../../runtime/simulation/small-log.ts';
 import { NUMBER } from '../../runtime/store/batch.ts';
 import type { OpenFile } from '../../runtime/store/file-system.ts';
+import { STORE_NAME } from '../../runtime/store/file-system.ts';
 import { Mark, writeMark } from '../../runtime/store/header-marks.ts';
 import { copyStore } from '../../runtime/store/store-copy.ts';
-import { STORE_NAME, type StoreFile } from '../../runtime/store/store-file.ts';
+import type { StoreFile } from '../../runtime/store/store-file.ts';
 import { StoreScanner } from '../../runtime/store/store-scanner.ts';
 import { readHeader } from '../../runtime/store/store-shape.ts';
 import { SimulatedDisk } from '../../runtime/store/testing/simulated-disk.ts';

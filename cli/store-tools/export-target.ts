@@ -15,7 +15,7 @@ import {
   ownershipOfCopy,
   PRIVATE_MODE,
 } from '../../runtime/store/file-ownership.ts';
-import { STORE_NAME } from '../../runtime/store/store-file.ts';
+import { STORE_NAME } from '../../runtime/store/file-system.ts';
 import { isWithin, realPathOf } from './folder-paths.ts';
 
 type Write = (piece: string | Uint8Array) => Promise<void>;

@@ -1,8 +1,8 @@
 /** `tangolog vacuum`: calls `tango.vacuum()` on an existing store. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { STORE_NAME } from '../../runtime/store/file-system.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
-import { STORE_NAME } from '../../runtime/store/store-file.ts';
 import { open } from '../../tango-objects/tango.ts';
 
 export interface Vacuumed {

@@ -22,13 +22,12 @@ import { closedError } from '../log/open-state.ts';
 import { countTrimmed, PositionReader } from '../log/position-reader.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
-import { recordLossInMemory } from '../objects/checkpoints/lost-changes.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import type { LogToCopy } from '../store/backup.ts';
 import { sharedDiskFile } from '../store/disk-folder.ts';
+import { STORE_NAME } from '../store/file-system.ts';
 import { StoreMove } from '../store/moved-store.ts';
 import { hasStore } from '../store/store-directory.ts';
-import { STORE_NAME } from '../store/store-file.ts';
 import { readHeader } from '../store/store-shape.ts';
 import { type ClusterEntry, clusterEntryBytes, encodeEntries } from './entry-batch.ts';
 import { splitIfTooLarge } from './etcd/catch-up.ts';
@@ -104,7 +103,7 @@ async function copyAndComplete(log: LogToCopy, copy: CopiedLog, marker?: StoreMo
   try {
     // Read the trim mark again: a trim may have started before the hold was visible.
     const first = sequencer.trimMark();
-    await log.run(recordLossInMemory(client));
+    await log.run(log.recordLoss(client));
     let next = first;
     /** Positions that were already trimmed when they were copied. */
     const trimmed: Position[] = [];

@@ -15,10 +15,10 @@ import {
   type FileIdentity,
   fileCheck,
 } from '../store/disk-folder.ts';
-import { isFailedSync, type StoreFolder } from '../store/file-system.ts';
+import { isFailedSync, STORE_NAME, type StoreFolder } from '../store/file-system.ts';
 import { LogBatches } from '../store/log-batches.ts';
 import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
-import { openStore, STORE_NAME, type StoreFile } from '../store/store-file.ts';
+import { openStore, type StoreFile } from '../store/store-file.ts';
 import { JournalStep } from './journal-step.ts';
 
 /** The location of an open log's store. */

@@ -5,6 +5,11 @@ import { ENTRY_HEADER_BYTES } from '../../shared-memory/entry-layout.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 
+/**
+ * While a checkpoint is in progress or a hold prevents trimming, the log may exceed its size limit by this
+ * factor.
+ */
+export const OVERSHOOT = 1.5;
 /** Appends pause when more than this many bytes wait for the disk, and resume when half of that is left. */
 const BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
 /** A thread adds its byte count to the shared total this many times per LogUsage.step bytes. */

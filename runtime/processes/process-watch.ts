@@ -16,6 +16,7 @@ import type { LogAccess } from '../log/log-access.ts';
 import type { BackendTask } from '../recovery/housekeeper.ts';
 import { SessionSurvey } from '../recovery/session-survey.ts';
 import { isSameFile } from '../store/disk-folder.ts';
+import { STORE_NAME } from '../store/file-system.ts';
 import {
   type Clocks,
   HEARTBEAT_MS_MAX,
@@ -26,7 +27,6 @@ import {
   rosterOn,
 } from '../store/process-files.ts';
 import { succeeds } from '../store/side-files.ts';
-import { STORE_NAME } from '../store/store-file.ts';
 import { replacedError } from '../store/store-lock.ts';
 import { ProcessLiveness, throwUnlessFileFailure } from './process-liveness.ts';
 import type { SharedStoreLocation } from './store-access.ts';

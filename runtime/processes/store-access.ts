@@ -7,6 +7,7 @@ import { performance } from '../../shared-memory/real-time.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import { closedError } from '../log/open-state.ts';
 import { diskFileOn, type FileCheck, fileCheck } from '../store/disk-folder.ts';
+import { STORE_NAME } from '../store/file-system.ts';
 import { type OpenFile, openFile } from '../store/open-file.ts';
 import type { PageName } from '../store/page-users.ts';
 import {
@@ -20,7 +21,7 @@ import {
 import type { ProcessRoster } from '../store/process-roster.ts';
 import { succeeds } from '../store/side-files.ts';
 import { directoryError } from '../store/store-directory.ts';
-import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
+import type { StoreFile } from '../store/store-file.ts';
 import {
   lockShared,
   openSystemWriteLock,

@@ -15,6 +15,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import * as layout from '../../shared-memory/entry-layout.ts';
 import { processOf } from '../../shared-memory/process-table.ts';
+import { DIRECTORY_STREAM } from '../../shared-memory/sequencer-layout.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import { streamOfHeader } from '../../shared-memory/stream-header.ts';
 import { WAKE_ON_LOG, WAKE_STREAM_BITS } from '../../shared-memory/view-table.ts';
@@ -22,7 +23,6 @@ import { WORD_BYTES } from '../../shared-memory/words.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Position } from '../log/log-entry.ts';
 import { applyForcedTrim, noteStoredTrim, trimMissingPrefix } from '../log/trims.ts';
-import { DIRECTORY_ID } from '../objects/base/checkpoint-index.ts';
 import {
   BATCH_HEADER_BYTES,
   type BatchReader,
@@ -219,7 +219,7 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
       );
       streams[i] = stream;
       this.#news |= 1 << (stream % WAKE_STREAM_BITS);
-      if (stream === DIRECTORY_ID) this.#mayHaveDropped(position + 1);
+      if (stream === DIRECTORY_STREAM) this.#mayHaveDropped(position + 1);
     }
     if (!sequencer.hasCapacityForAll(streams, count)) {
       const text = 'this process has reached the maximum number of streams; open the log again';

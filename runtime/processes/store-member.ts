@@ -15,11 +15,11 @@ import { firstIncarnation, processOf } from '../../shared-memory/process-table.t
 import { Absent } from '../store/batch.ts';
 import { BatchCursor, NO_VISITOR } from '../store/batch-cursor.ts';
 import { checkOverwrites } from '../store/begin-appends.ts';
-import { isFailedSync, isFull } from '../store/file-system.ts';
+import { isFailedSync, isFull, STORE_NAME } from '../store/file-system.ts';
 import { PROCESS_MAX } from '../store/process-roster.ts';
 import { copiesIn, segmentsFrom, withoutOriginals } from '../store/segment-list.ts';
 import { segmentOffset } from '../store/segments.ts';
-import { STORE_NAME, type StoreFile } from '../store/store-file.ts';
+import type { StoreFile } from '../store/store-file.ts';
 import { contentsOf, rewriteUnsynced, type StoreContents } from '../store/store-scanner.ts';
 import { damagedError, FORMAT, readHeader, upgradeFormat } from '../store/store-shape.ts';
 import type { PageLock } from './page-lock.ts';

@@ -8,7 +8,6 @@ import type { Position } from '../log/log-entry.ts';
 import { countTrimmed } from '../log/position-reader.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
-import { recordLossInMemory } from '../objects/checkpoints/lost-changes.ts';
 import { ownershipOfCopy } from './file-ownership.ts';
 import type { Folder } from './file-system.ts';
 import { Mark, writeMark } from './header-marks.ts';
@@ -28,6 +27,8 @@ export interface LogToCopy {
   readonly client: LogClient;
   run<T>(procedure: Procedure<T>): Promise<T>;
   readonly holds: { hold(position: Position): void; release(position: Position): void };
+  /** Records in the log that objects have lost changes to a trim, if so. Run it BEFORE reading the tail. */
+  recordLoss(client: LogClient): Procedure<void>;
 }
 
 interface BackupSource extends LogToCopy {
@@ -92,7 +93,7 @@ async function tryBackUp(log: BackupSource, folder: Folder): Promise<Position | 
  * was read has been trimmed before it was copied.
  */
 function* copy(
-  { client, holds, backend }: BackupSource,
+  { client, holds, backend, recordLoss }: BackupSource,
   { file, shape }: StoreFile,
 ): Procedure<Position | undefined> {
   const { sequencer } = client.memory;
@@ -101,7 +102,7 @@ function* copy(
   try {
     // Read the trim mark again, because a trim may have begun before the hold was visible.
     const trimMark = sequencer.trimMark();
-    yield* recordLossInMemory(client);
+    yield* recordLoss(client);
     const trimmedBefore = yield* countTrimmed(client, trimMark, client.tail());
     // This tail defines the backup. Read it AFTER the count: trims are permanent, so a position that is
     // trimmed from now on, and before it is copied, makes the copy's count of trimmed positions differ.

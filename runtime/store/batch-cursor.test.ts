@@ -3,11 +3,10 @@ import * as assert from 'uvu/assert';
 import { BATCH_HEADER_BYTES, END_MARK_BYTES } from './batch.ts';
 import { BatchCursor, type BatchVisitor, NO_VISITOR } from './batch-cursor.ts';
 import { BatchWriter, endMarkOf } from './batch-writer.ts';
-import { writeFully } from './file-system.ts';
+import { STORE_NAME, writeFully } from './file-system.ts';
 import { EMPTY, SegmentWriter, StoreReplaced } from './segment-writer.ts';
 import { segmentOffset } from './segments.ts';
 import { copyStore } from './store-copy.ts';
-import { STORE_NAME } from './store-file.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { createStore, entryWith, smallShape } from './testing/store-entries.ts';
 

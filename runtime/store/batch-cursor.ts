@@ -24,13 +24,12 @@ import {
   type FoundBatch,
   follows,
 } from './batch.ts';
-import { bytesBeforeZeros, type ReadableFile } from './file-system.ts';
+import { bytesBeforeZeros, type ReadableFile, STORE_NAME } from './file-system.ts';
 import { HeaderMarks, Mark } from './header-marks.ts';
 import type { FileShape } from './segment-index.ts';
 import { SegmentList, type StartedSegment, withoutOriginals } from './segment-list.ts';
 import { StoreReplaced } from './segment-writer.ts';
 import { segmentOffset } from './segments.ts';
-import { STORE_NAME } from './store-file.ts';
 import { damagedError, SHAPE_BYTES } from './store-shape.ts';
 
 /** The size of the first read of advance(), which usually finds little or nothing, and of later reads. */

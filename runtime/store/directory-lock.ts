@@ -40,10 +40,9 @@ import {
   thisThread,
 } from './directory-holder.ts';
 import { type FileIdentity, isSameFile, modifiedMs, unlessMissing } from './disk-folder.ts';
-import { isFull } from './file-system.ts';
+import { isFull, STORE_NAME } from './file-system.ts';
 import { type OpenFile, openFile } from './open-file.ts';
 import { adoptFile, removeUnusable, WRITE_FLAGS } from './side-files.ts';
-import { STORE_NAME } from './store-file.ts';
 import { StoreLock, sleepOneMs } from './store-lock.ts';
 import { isLocked, tryLock, unlock, unlockAndClose } from './system-lock.ts';
 

@@ -10,7 +10,7 @@ import { closedError } from '../log/open-state.ts';
 import { retryWhileBusy } from './busy-files.ts';
 import { copyOwnership, type Ownership, PRIVATE_MODE } from './file-ownership.ts';
 import type { Folder, OpenFile, ReadableFile, StoreFolder } from './file-system.ts';
-import { STORE_NAME } from './store-file.ts';
+import { STORE_NAME } from './file-system.ts';
 
 /** The device and inode numbers, which identify a file among those that currently exist. */
 export interface FileIdentity {

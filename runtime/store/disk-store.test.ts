@@ -19,8 +19,9 @@ import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './batch.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { DiskFolder } from './disk-folder.ts';
 import { DiskStore } from './disk-store.ts';
+import { STORE_NAME } from './file-system.ts';
 import { SegmentWriter } from './segment-writer.ts';
-import { openStore, STORE_NAME, type StoreFile } from './store-file.ts';
+import { openStore, type StoreFile } from './store-file.ts';
 import { StoreScanner } from './store-scanner.ts';
 
 const MIB = 1024 * 1024;

@@ -29,6 +29,7 @@ import { checkOpenOptions } from '../options/open-options.ts';
 import { beginAppends, type OpenedStore } from './begin-appends.ts';
 import { type FileIdentity, isLink } from './disk-folder.ts';
 import { readFromStore } from './file-reader.ts';
+import { STORE_NAME } from './file-system.ts';
 import { checkNotMoved } from './moved-store.ts';
 import {
   acquireDirectory,
@@ -43,7 +44,6 @@ import {
   NEW_NAME,
   openStore,
   removeTemporaryStore,
-  STORE_NAME,
   type StoreFile,
 } from './store-file.ts';
 import { StoreRewriter } from './store-rewriter.ts';

@@ -5,6 +5,8 @@
 import { constants } from 'node:os';
 import type { Ownership } from './file-ownership.ts';
 
+/** The name of a store's file in its folder. */
+export const STORE_NAME = 'log';
 const PAGE_BYTES = 4096;
 /** The buffers of bytesBeforeZeros(). They are small enough to stay in the processor's cache. */
 const [ZEROS, PIECE] = [Buffer.alloc(128 * 1024), Buffer.alloc(128 * 1024)];

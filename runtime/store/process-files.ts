@@ -27,6 +27,7 @@ import { monotonicMs } from '../../shared-memory/real-time.ts';
 import { AttributeRoster } from './attribute-roster.ts';
 import { type FileIdentity, isSameFile, unlessMissing } from './disk-folder.ts';
 import type { Ownership } from './file-ownership.ts';
+import { STORE_NAME } from './file-system.ts';
 import type { PageName } from './page-users.ts';
 import type { ProcessRoster } from './process-roster.ts';
 import { RangeRoster } from './range-roster.ts';
@@ -38,7 +39,6 @@ import {
   succeeds,
   WRITE_FLAGS,
 } from './side-files.ts';
-import { STORE_NAME } from './store-file.ts';
 import { hasByteRanges, isRangeLocked, wholeFile } from './system-lock.ts';
 
 export const PROCESSES_NAME = 'processes';

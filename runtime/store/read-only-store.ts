@@ -22,12 +22,12 @@ import {
 } from './disk-folder.ts';
 import { FileReader } from './file-reader.ts';
 import type { OpenFile, ReadableFile } from './file-system.ts';
+import { STORE_NAME } from './file-system.ts';
 import { listProcesses } from './process-files.ts';
 import type { StoreEnd } from './segment-writer.ts';
 import { segmentOffset } from './segments.ts';
 import { copyStore, copyStoreInSlices, type StoreCopy } from './store-copy.ts';
 import { directoryError } from './store-directory.ts';
-import { STORE_NAME } from './store-file.ts';
 import { type StoreContents, StoreScanner, type StoreVisitor } from './store-scanner.ts';
 import { damagedError, RECOVER_REMEDY, readHeader, type StoreShape } from './store-shape.ts';
 import { TolerantFile } from './tolerant-file.ts';

@@ -3,8 +3,9 @@
  * the segment's batches in order. It divides them into pages with a checksum each, so that a later read of
  * one entry loads and verifies a few KiB instead of the whole batch.
  */
+
+import { countOf } from '../../common/binary-search.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
-import { countOf } from '../objects/values/count-of.ts';
 import {
   BATCH_HEADER_BYTES,
   BatchReader,

@@ -13,9 +13,9 @@ import {
   tryJoinDirectory,
 } from './directory-lock.ts';
 import { DiskFolder, makeFolder, unlessMissing } from './disk-folder.ts';
-import { isFull } from './file-system.ts';
+import { isFull, STORE_NAME } from './file-system.ts';
 import { succeeds } from './side-files.ts';
-import { NEW_NAME, STORE_NAME } from './store-file.ts';
+import { NEW_NAME } from './store-file.ts';
 import { addon } from './system-lock.ts';
 
 export interface StoreDirectory {

@@ -1,11 +1,10 @@
 /** Creates and opens the single file of a store. A new file is built under NEW_NAME and then renamed. */
 import type { Ownership } from './file-ownership.ts';
 import type { Folder, OpenFile, StoreFolder } from './file-system.ts';
-import { writeFully } from './file-system.ts';
+import { STORE_NAME, writeFully } from './file-system.ts';
 import { SEGMENTS_MIN, writeZeros } from './segments.ts';
 import { encodeShape, readHeader, SHAPE_BYTES, type StoreShape } from './store-shape.ts';
 
-export const STORE_NAME = 'log';
 export const NEW_NAME = 'log.new';
 /**
  * The size of the writes that fill a new store. Small writes would be a third of the CPU time in the

@@ -4,7 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import type { OpenFile } from './file-system.ts';
-import { STORE_NAME } from './store-file.ts';
+import { STORE_NAME } from './file-system.ts';
 import { encodeShape, FORMAT, readHeader, upgradeFormat } from './store-shape.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { smallShape } from './testing/store-entries.ts';

@@ -3,7 +3,7 @@
  * number. It is a sorted list that is split into pages, so an insertion moves only one page's elements, and
  * has the time and memory costs that docs/reference/jobs.md promises.
  */
-import { countWhile } from '../collections/count-while.ts';
+import { countWhile } from '../../common/binary-search.ts';
 
 /** What a queue reads of a job. */
 export interface Queued {

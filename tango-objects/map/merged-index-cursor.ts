@@ -2,7 +2,7 @@
  * A cursor over a range of an index on a table-backed map. It merges the rows of the table with the rows of
  * the entries that have changed since. RankedCursor documents the methods.
  */
-import { countWhile } from '../collections/count-while.ts';
+import { countWhile } from '../../common/binary-search.ts';
 import type { IndexRow } from './index-values.ts';
 import type { QueryCursor, RankedCursor, RowShape } from './ranked-cursor.ts';
 import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';

@@ -2,8 +2,8 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import { checkOpenOptions } from '../../../runtime/options/open-options.ts';
 import { BATCH_HEADER_BYTES, BatchReader, type FoundBatch } from '../../../runtime/store/batch.ts';
+import { STORE_NAME } from '../../../runtime/store/file-system.ts';
 import type { FileShape } from '../../../runtime/store/segment-index.ts';
-import { STORE_NAME } from '../../../runtime/store/store-file.ts';
 import {
   readHeader,
   SHAPE_BYTES,

@@ -1,5 +1,5 @@
 /** Sorted lists of ranges of file offsets or log positions. */
-import { countOf } from '../../../runtime/objects/values/count-of.ts';
+import { countOf } from '../../../common/binary-search.ts';
 
 /** The numbers from `start` (inclusive) to `end` (exclusive). */
 export interface Range {

@@ -1,6 +1,7 @@
 /** What remains of the log in a damaged file: the entries that can be verified, and the gaps between them. */
 import { crc32 } from 'node:zlib';
 import { isCheckpointPart } from '../../../actors/stream-checkpoint.ts';
+import { countOf } from '../../../common/binary-search.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { CHECKPOINTS_ID, DIRECTORY_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import {
@@ -10,7 +11,6 @@ import {
   RecordKind,
   streamsOf,
 } from '../../../runtime/objects/records/record.ts';
-import { countOf } from '../../../runtime/objects/values/count-of.ts';
 import {
   Absent,
   BATCH_HEADER_BYTES,

@@ -3,8 +3,8 @@
  * "limit" is the lowest position allowed as a transaction's snapshot (CheckpointSummary.limit).
  */
 
+import { countOf } from '../../../common/binary-search.ts';
 import type { Position } from '../records/log.ts';
-import { countOf } from '../values/count-of.ts';
 
 /** What a checkpoint record stores about the entries in [limit, covered), which stay in the log. */
 export interface CheckpointSummary {

@@ -5,15 +5,10 @@
  * The limits here are promises (protocol.md#limit).
  */
 import { TangoError } from '../../../common/tango-error.ts';
-import { describeSizes, type Position, type Procedure, pause } from '../records/log.ts';
+import { describeSizes, OVERSHOOT, type Position, type Procedure, pause } from '../records/log.ts';
 import type { LogGarbage } from './log-garbage.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 
-/**
- * While a checkpoint is in progress or a hold prevents trimming, the log may exceed its size limit by this
- * factor.
- */
-export const OVERSHOOT = 1.5;
 /** Changes wait once the log occupies this share of the slots in its storage units. */
 const POSITIONS_SHARE_MAX = 7 / 8;
 const POLL_MS = 1;

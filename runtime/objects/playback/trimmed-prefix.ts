@@ -8,6 +8,7 @@
  * consistent with a log that has lost nothing.
  */
 import { STREAMS_MAX } from '../../../actors/config.ts';
+import { countOf } from '../../../common/binary-search.ts';
 import { Backpointers, streamOfHeader } from '../../../shared-memory/stream-header.ts';
 import { DIRECTORY_ID, FIRST_OBJECT_ID, LOST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import type { EntryLoader } from '../records/entry-loader.ts';
@@ -22,7 +23,6 @@ import {
 } from '../records/log.ts';
 import { type BatchRecord, RecordKind } from '../records/record.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
-import { countOf } from '../values/count-of.ts';
 import { newestCheckpoint } from './checkpoints-in-log.ts';
 
 /** Caches a position below which the log never had changes of objects. */

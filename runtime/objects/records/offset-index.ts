@@ -10,7 +10,7 @@
  *
  * Benchmark: `tangolog bench growth`, row "get from a 'log' map of N keys set at once".
  */
-import { countOf } from '../values/count-of.ts';
+import { countOf } from '../../../common/binary-search.ts';
 import type { EntryLoader } from './entry-loader.ts';
 import { corruptPartError, readParts } from './large-record.ts';
 import type { Position, Procedure } from './log.ts';

@@ -5,7 +5,7 @@
  */
 import { Random } from '../../../actors/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import { STORE_NAME } from '../store-file.ts';
+import { STORE_NAME } from '../file-system.ts';
 import type { StoreShape } from '../store-shape.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import { smallShape } from './store-entries.ts';

@@ -3,7 +3,7 @@ import type { Random } from '../../../../actors/simulation/random.ts';
 import { TangoError } from '../../../../common/tango-error.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
 import type { Procedure } from '../../../log/procedure.ts';
-import { STORE_NAME } from '../../../store/store-file.ts';
+import { STORE_NAME } from '../../../store/file-system.ts';
 import { StoreScanner } from '../../../store/store-scanner.ts';
 import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import { LEASE_FAULTS } from './simulated-leases.ts';
