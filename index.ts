@@ -93,6 +93,11 @@ export {
   TangoLock,
 } from './tango-objects/lock/tango-lock.ts';
 export type {
+  IndexDefinition,
+  IndexFunction,
+  IndexOptions,
+} from './tango-objects/map/index-definition.ts';
+export type {
   IndexRangeOptions,
   IndexValueOptions,
   KeyIterator,
@@ -101,10 +106,7 @@ export type {
 } from './tango-objects/map/key-range.ts';
 export type {
   ExpiryOptions,
-  IndexDefinition,
-  IndexFunction,
   IndexName,
-  IndexOptions,
   LogMapOptions,
   MapOptions,
   ValueCodec,

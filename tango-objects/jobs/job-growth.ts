@@ -2,6 +2,8 @@
  * How the operations of a TangoJobs change the size of its state. Only an add, a progress report and a large
  * result or error can hit the data limit, because a job must always be able to end (see shortened()).
  */
+
+import { TangoError } from '../../common/tango-error.ts';
 import {
   ALWAYS_ALLOWED,
   elementSize,
@@ -28,7 +30,6 @@ import {
   type Submit,
 } from './job-operation.ts';
 import { awaitingJob, entryAfter, expiredJobs } from './job-results.ts';
-import { codeOf } from './job-retries.ts';
 import { runOfOperation } from './job-rules.ts';
 import { submittedJob, withSuccessor } from './job-schedule.ts';
 import { encodeJob } from './job-state.ts';
@@ -155,8 +156,9 @@ function hasLargeOutcome(operation: Operation<unknown>): boolean {
  * value causes.
  */
 export function shortened<T>(operation: Operation<T>, error: unknown): Operation<T> {
-  const isFull = codeOf(error) === 'ERR_LOG_FULL' || codeOf(error) === 'ERR_DISK_FULL';
-  if (!isFull && codeOf(error) !== 'ERR_ENTRY_TOO_LARGE') throw error;
+  const code = error instanceof TangoError && error.code;
+  const isFull = code === 'ERR_LOG_FULL' || code === 'ERR_DISK_FULL';
+  if (!isFull && code !== 'ERR_ENTRY_TOO_LARGE') throw error;
   if (!hasLargeOutcome(operation)) throw error;
   if (hasResult(operation)) {
     throw isDataLimit(error) ? new Error('the data limit is reached', { cause: error }) : error;

@@ -13,6 +13,9 @@ import { nextOccurrence } from './job-cron.ts';
 import { type JobFields, type JobLimit, SUBMIT_FIELDS } from './job-options.ts';
 import { appendFields } from './job-terms.ts';
 
+/** The type name of the objects that accept these operations. */
+export const JOBS_TYPE = 'jobs';
+
 // Format 1. Only TAKE, DELETE and DRAIN are still written, and job-rules.ts applies them.
 export const ADD = 0;
 export const TAKE = 1;

@@ -26,6 +26,7 @@ import {
   LIMIT,
   limitOf,
   MOVE_START,
+  type MoveStart,
   type NextAt,
   type Operation,
   type OperationOf,
@@ -71,8 +72,14 @@ import {
 import type { JobTable } from './job-table.ts';
 import { blankTerms, repeats } from './job-terms.ts';
 import { movedBack, restored, timed, timingAt } from './job-timing.ts';
-import { isSameLimit, recentStarts, withLimit, withStart } from './queue-state.ts';
-import { moveStart } from './start-permit.ts';
+import {
+  isSameLimit,
+  recentStarts,
+  withLimit,
+  withMovedStart,
+  withoutStart,
+  withStart,
+} from './queue-state.ts';
 
 /** The stored error of an attempt that crashed. crash() also uses it to recognize a second crash in a row. */
 export const THREAD_ENDED = 'the thread that ran it has ended';
@@ -247,6 +254,15 @@ function take<T>(
   table.set(taken);
   table.queue = withStart(table.queue, operation[2]);
   return taken;
+}
+
+/** Applies MOVE_START. Returns false if the rate limit rejects the move. */
+export function moveStart<T>(table: JobTable<T>, [, , now, from, to]: MoveStart): boolean {
+  const { queue } = table;
+  const moved =
+    to === undefined ? withoutStart(queue, from!) : withMovedStart(queue, from, to, now);
+  table.queue = moved ?? queue;
+  return moved !== undefined;
 }
 
 function applyToAttempt<T>(

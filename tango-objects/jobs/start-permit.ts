@@ -15,9 +15,8 @@
  */
 import { MOVE_START, type MoveStart } from './job-operation.ts';
 import { delayAfterError, isPermanent } from './job-retries.ts';
-import type { JobTable } from './job-table.ts';
 import type { JobsContext } from './jobs-context.ts';
-import { rateOpensAt, withMovedStart, withoutStart } from './queue-state.ts';
+import { rateOpensAt } from './queue-state.ts';
 import { timedWait } from './timed-wait.ts';
 
 /** How far into the future the first move goes. It is the resolution of the clock. */
@@ -92,13 +91,4 @@ export class StartPermit<T> {
   #write(operation: MoveStart): Promise<boolean> {
     return this.#context.change(operation, 'later');
   }
-}
-
-/** Applies MOVE_START. Returns false if the rate limit rejects the move. */
-export function moveStart<T>(table: JobTable<T>, [, , now, from, to]: MoveStart): boolean {
-  const { queue } = table;
-  const moved =
-    to === undefined ? withoutStart(queue, from!) : withMovedStart(queue, from, to, now);
-  table.queue = moved ?? queue;
-  return moved !== undefined;
 }

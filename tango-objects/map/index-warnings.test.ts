@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { type AnyMap, MAP_KINDS, openMap } from '../testing/support/map-kinds.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import { warningsOf } from '../testing/support/warnings.ts';
-import type { IndexDefinition } from './map-options.ts';
+import type { IndexDefinition } from './index-definition.ts';
 
 const CODE = 'TANGO_ENTRY_NOT_INDEXED';
 const test = suite('index warnings');

@@ -1,7 +1,7 @@
 /** Relates stored indexes to the attachments of a table (docs/reference/format.md#attachments). */
 import type { EntryTable } from '../tables/entry-table.ts';
 import { attachmentsOf } from '../tables/table-attachments.ts';
-import type { IndexOptions } from './map-options.ts';
+import type { IndexOptions } from './index-definition.ts';
 import { ROWS_LAYOUT } from './table-index-rows.ts';
 
 export interface StoredIndexInfo {

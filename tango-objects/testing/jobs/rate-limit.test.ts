@@ -6,6 +6,7 @@ import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Job } from '../../jobs/job.ts';
 import { AttemptDeadline } from '../../jobs/job-deadline.ts';
 import type { MoveStart } from '../../jobs/job-operation.ts';
+import { moveStart } from '../../jobs/job-rules.ts';
 import { JobTable } from '../../jobs/job-table.ts';
 import type { JobsContext } from '../../jobs/jobs-context.ts';
 import {
@@ -17,7 +18,7 @@ import {
   withoutStart,
   withStart,
 } from '../../jobs/queue-state.ts';
-import { moveStart, StartPermit } from '../../jobs/start-permit.ts';
+import { StartPermit } from '../../jobs/start-permit.ts';
 import type { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { atLocation, LOCATIONS, LogLocations } from '../contract/places.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
