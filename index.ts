@@ -59,7 +59,7 @@ export type {
   TangoStats,
   UnitStats,
 } from './runtime/stats/tango-stats.ts';
-export type { ProcessStats } from './runtime/store/process-files.ts';
+export type { ProcessStats } from './runtime/store/locks/process-files.ts';
 export type { StreamCursor } from './runtime/stream-cursor.ts';
 export type { TangoHandle } from './runtime/tango-handle.ts';
 export type {

@@ -7,9 +7,9 @@ import { assert } from '../shared-memory/assert.ts';
 import { StoreReaderBackend } from './backends/memory-backend.ts';
 import { Snapshot } from './objects/history/history.ts';
 import { openWith } from './open.ts';
-import type { OpenFile } from './store/file-system.ts';
+import type { OpenFile } from './store/files/file-system.ts';
+import { RECOVER_REMEDY } from './store/format/store-shape.ts';
 import { ReadOnlyStore } from './store/read-only-store.ts';
-import { RECOVER_REMEDY } from './store/store-shape.ts';
 import { Tango } from './tango.ts';
 
 export interface ReadOnlyOptions {

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { unlessMissing } from '../../runtime/store/disk-folder.ts';
+import { unlessMissing } from '../../runtime/store/files/disk-folder.ts';
 import { spreadOf } from '../harness/measure.ts';
 import {
   fastestPoint,

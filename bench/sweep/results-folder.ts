@@ -14,7 +14,7 @@ import { access, constants, mkdir, readdir, rename, writeFile } from 'node:fs/pr
 import { join } from 'node:path';
 import { decodeFromCompressedBase64 } from 'hdr-histogram-js';
 import { UsageError } from '../../common/text/option-values.ts';
-import { makeFolder } from '../../runtime/store/disk-folder.ts';
+import { makeFolder } from '../../runtime/store/files/disk-folder.ts';
 import type { RunFile, RunTrial } from './run-file.ts';
 import type { PlannedTrial } from './trial-runner.ts';
 

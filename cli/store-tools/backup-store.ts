@@ -2,17 +2,21 @@
 import { join, resolve } from 'node:path';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import { reportReads } from '../../runtime/read-only-log.ts';
-import { type Ownership, ownershipOfCopy } from '../../runtime/store/file-ownership.ts';
-import type { OpenFile } from '../../runtime/store/file-system.ts';
-import { STORE_NAME } from '../../runtime/store/file-system.ts';
-import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
+import { type Ownership, ownershipOfCopy } from '../../runtime/store/files/file-ownership.ts';
+import type { OpenFile } from '../../runtime/store/files/file-system.ts';
+import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
+import {
+  installStore,
+  NEW_NAME,
+  removeTemporaryStore,
+} from '../../runtime/store/format/store-file.ts';
+import type { StoreContents } from '../../runtime/store/format/store-scanner.ts';
 import {
   acquireDirectory,
   checkHasNoStore,
   directoryError,
-} from '../../runtime/store/store-directory.ts';
-import { installStore, NEW_NAME, removeTemporaryStore } from '../../runtime/store/store-file.ts';
-import type { StoreContents } from '../../runtime/store/store-scanner.ts';
+} from '../../runtime/store/locks/store-directory.ts';
+import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 
 /**
  * Writes a backup of the store in `directory` to the directory `to`, and resolves to a description of

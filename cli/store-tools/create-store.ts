@@ -2,11 +2,11 @@
 import { rmdirSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
-import { retryWhileBusy } from '../../runtime/store/busy-files.ts';
-import { lockDirectory, noSpaceError } from '../../runtime/store/directory-lock.ts';
-import { DiskFolder, makeFolder } from '../../runtime/store/disk-folder.ts';
-import { isFull, STORE_NAME } from '../../runtime/store/file-system.ts';
-import { directoryError, hasStore } from '../../runtime/store/store-directory.ts';
+import { retryWhileBusy } from '../../runtime/store/files/busy-files.ts';
+import { DiskFolder, makeFolder } from '../../runtime/store/files/disk-folder.ts';
+import { isFull, STORE_NAME } from '../../runtime/store/files/file-system.ts';
+import { lockDirectory, noSpaceError } from '../../runtime/store/locks/directory-lock.ts';
+import { directoryError, hasStore } from '../../runtime/store/locks/store-directory.ts';
 
 /** The subfolder in which the store is built. If an import is killed, the next import removes the folder. */
 const UNFINISHED = 'import.unfinished';

@@ -10,8 +10,8 @@ import {
   withStoreFile,
 } from '../../runtime/read-only-log.ts';
 import type { SharedLog } from '../../runtime/shared-log.ts';
+import { limitOf } from '../../runtime/store/format/store-shape.ts';
 import { type ReadOnlyStore, writeTemporaryCopy } from '../../runtime/store/read-only-store.ts';
-import { limitOf } from '../../runtime/store/store-shape.ts';
 import { exportLines } from '../../tango-objects/export/export-lines.ts';
 import { isHidden, isLockTable } from '../../tango-objects/monitoring/object-info.ts';
 

@@ -7,15 +7,15 @@ import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { SIGNALS } from '../../common/interrupts.ts';
 import { UsageError } from '../../common/text/option-values.ts';
-import { retryWhileBusy } from '../../runtime/store/busy-files.ts';
-import { DiskFolder } from '../../runtime/store/disk-folder.ts';
+import { retryWhileBusy } from '../../runtime/store/files/busy-files.ts';
+import { DiskFolder } from '../../runtime/store/files/disk-folder.ts';
 import {
   copyOwnership,
   type Ownership,
   ownershipOfCopy,
   PRIVATE_MODE,
-} from '../../runtime/store/file-ownership.ts';
-import { STORE_NAME } from '../../runtime/store/file-system.ts';
+} from '../../runtime/store/files/file-ownership.ts';
+import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
 import { isWithin, realPathOf } from './folder-paths.ts';
 
 type Write = (piece: string | Uint8Array) => Promise<void>;

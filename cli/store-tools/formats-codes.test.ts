@@ -15,8 +15,8 @@ import { DIRECTORY_FIELDS } from '../../runtime/objects/hosting/directory.ts';
 import { decodeRecord, OtherMark, RECORD_VERSION } from '../../runtime/objects/records/record.ts';
 import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { BYTE_CLASSES, SHORT_ARRAY } from '../../runtime/objects/values/value-format.ts';
-import { Absent, EARLIER } from '../../runtime/store/batch.ts';
-import { FORMAT } from '../../runtime/store/store-shape.ts';
+import { Absent, EARLIER } from '../../runtime/store/format/batch.ts';
+import { FORMAT } from '../../runtime/store/format/store-shape.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
 import { ThreadFlag } from '../../tango-objects/jobs/job-operation.ts';
 import {

@@ -8,7 +8,7 @@ import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { isLinked } from '../../runtime/objects/records/record.ts';
-import { FORMAT } from '../../runtime/store/store-shape.ts';
+import { FORMAT } from '../../runtime/store/format/store-shape.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { TangoRegister } from '../../tango-objects/register/tango-register.ts';
 import { open } from '../../tango-objects/tango.ts';

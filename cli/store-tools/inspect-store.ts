@@ -6,10 +6,14 @@ import type { ReportProgress } from '../../common/text/progress.ts';
 import { textTable } from '../../common/text/table.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { withReadOnlyStore } from '../../runtime/read-only-log.ts';
-import type { DirectoryHolder } from '../../runtime/store/directory-holder.ts';
-import { holderOf } from '../../runtime/store/directory-lock.ts';
-import { listProcesses, type ProcessStats, statsOf } from '../../runtime/store/process-files.ts';
-import { limitOf, type StoreShape } from '../../runtime/store/store-shape.ts';
+import { limitOf, type StoreShape } from '../../runtime/store/format/store-shape.ts';
+import type { DirectoryHolder } from '../../runtime/store/locks/directory-holder.ts';
+import { holderOf } from '../../runtime/store/locks/directory-lock.ts';
+import {
+  listProcesses,
+  type ProcessStats,
+  statsOf,
+} from '../../runtime/store/locks/process-files.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { type StoredIndexInfo, storedIndexesOf } from '../../tango-objects/map/stored-indexes.ts';
 import { isHidden } from '../../tango-objects/monitoring/object-info.ts';

@@ -1,7 +1,7 @@
 /** `tangolog vacuum`: calls `tango.vacuum()` on an existing store. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { STORE_NAME } from '../../runtime/store/file-system.ts';
+import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 import { open } from '../../tango-objects/tango.ts';
 

@@ -60,7 +60,7 @@ export async function openDiskToMigrate(
 ): Promise<Backend | undefined> {
   const [{ DiskStore }, { lockClosedStore }] = await Promise.all([
     import('../store/disk-store.ts'),
-    import('../store/migration-lock.ts'),
+    import('../store/locks/migration-lock.ts'),
   ]);
   const waiting = { waits: processes === true, signal: asSignal(given.signal) };
   const locked = await lockClosedStore(directory, needsMigration, waiting);

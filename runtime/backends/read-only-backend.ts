@@ -4,12 +4,12 @@
  * in memory, so its tail stays at the end of the store.
  */
 import { checkOpenOptions, type OpenOptions } from '../options/open-options.ts';
-import { DiskFolder } from '../store/disk-folder.ts';
 import { withRecordedSizes } from '../store/disk-store.ts';
+import { DiskFolder } from '../store/files/disk-folder.ts';
+import { checkHasStore, directoryError } from '../store/locks/store-directory.ts';
+import { addon } from '../store/locks/system-lock.ts';
 import { checkNotMoved } from '../store/moved-store.ts';
 import { ReadOnlyStore } from '../store/read-only-store.ts';
-import { checkHasStore, directoryError } from '../store/store-directory.ts';
-import { addon } from '../store/system-lock.ts';
 import type { Backend } from './backend.ts';
 import { StoreReaderBackend } from './memory-backend.ts';
 

@@ -18,10 +18,10 @@ import type { OpenOptions } from '../options/open-options.ts';
 import type { SharedFileClient } from '../processes/shared-file-client.ts';
 import type { SharedStore } from '../processes/shared-store.ts';
 import type { SharedStoreLocation, StoreAccess } from '../processes/store-access.ts';
-import type { DirectoryLock } from '../store/directory-lock.ts';
 import type { Recovered } from '../store/disk-store.ts';
-import { isFull } from '../store/file-system.ts';
-import type { ProcessStats } from '../store/process-files.ts';
+import { isFull } from '../store/files/file-system.ts';
+import type { DirectoryLock } from '../store/locks/directory-lock.ts';
+import type { ProcessStats } from '../store/locks/process-files.ts';
 import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
 import {
   cancelFlushBeforeExit,
@@ -87,7 +87,7 @@ class SharedDiskBackend extends MemoryBackend {
   }
 
   override async beginMigration(): Promise<OpenOptions> {
-    const { lockOpenStore } = await import('../store/migration-lock.ts');
+    const { lockOpenStore } = await import('../store/locks/migration-lock.ts');
     const { directory, process } = this.#location;
     this.#migrationLock = (await lockOpenStore(directory, process)).lock;
     return super.beginMigration();
@@ -109,7 +109,7 @@ class SharedDiskBackend extends MemoryBackend {
     const { sequencer } = this.memory;
     let reason = sequencer.rejectReason();
     const failure = await this.#store.close(this.memory);
-    const { StoreReplaced } = await import('../store/segment-writer.ts');
+    const { StoreReplaced } = await import('../store/format/segment-writer.ts');
     if (failure instanceof StoreReplaced) reason = STORE_REPLACED;
     await this.#migrationLock?.release();
     if (this.#log === undefined || !this.#acknowledgesEarly) return;
@@ -150,7 +150,7 @@ async function clientWith(
 ): Promise<BackendClient> {
   const [{ SharedFileClient }, { statsOf }] = await Promise.all([
     import('../processes/shared-file-client.ts'),
-    import('../store/process-files.ts'),
+    import('../store/locks/process-files.ts'),
   ]);
   const linkOptions: BackendClient['linkOptions'] = {
     waitsForDisk,

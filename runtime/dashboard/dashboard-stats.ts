@@ -13,7 +13,7 @@ import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import { isSealed } from '../recovery/repair.ts';
 import { difference, type TangoStats, type UnitStats, unitStats } from '../stats/tango-stats.ts';
-import type { ProcessStats } from '../store/process-files.ts';
+import type { ProcessStats } from '../store/locks/process-files.ts';
 import { CHANGES_MAX, changesSince, describeRoles, type ThreadRoles } from './log-changes.ts';
 import { type LogSize, readLogSize } from './log-size.ts';
 import { readTape, type Tape } from './tape.ts';

@@ -14,11 +14,11 @@ import {
   type FileCheck,
   type FileIdentity,
   fileCheck,
-} from '../store/disk-folder.ts';
-import { isFailedSync, STORE_NAME, type StoreFolder } from '../store/file-system.ts';
+} from '../store/files/disk-folder.ts';
+import { isFailedSync, STORE_NAME, type StoreFolder } from '../store/files/file-system.ts';
+import { SegmentWriter, StoreReplaced } from '../store/format/segment-writer.ts';
+import { openStore, type StoreFile } from '../store/format/store-file.ts';
 import { LogBatches } from '../store/log-batches.ts';
-import { SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
-import { openStore, type StoreFile } from '../store/store-file.ts';
 import { JournalStep } from './journal-step.ts';
 
 /** The location of an open log's store. */

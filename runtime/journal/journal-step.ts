@@ -9,10 +9,10 @@ import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { nextWindow } from '../store/begin-appends.ts';
-import type { FileCheck } from '../store/disk-folder.ts';
-import { HeaderMarks } from '../store/header-marks.ts';
+import type { FileCheck } from '../store/files/disk-folder.ts';
+import { HeaderMarks } from '../store/format/header-marks.ts';
+import { type SegmentWriter, StoreReplaced } from '../store/format/segment-writer.ts';
 import type { LogBatches } from '../store/log-batches.ts';
-import { type SegmentWriter, StoreReplaced } from '../store/segment-writer.ts';
 import { type FileStep, shrinkStep } from '../store/shrinking.ts';
 
 /** The minimum interval between two writes of the file's durable mark. Each adds a block to the next sync. */

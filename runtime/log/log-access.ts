@@ -75,7 +75,7 @@ export interface FastAppender {
   ): number;
 }
 
-/** The longest reservation in a shared store. It is part of the file format: see runtime/store/batch.ts. */
+/** The longest reservation in a shared store. It is part of the file format: see runtime/store/format/batch.ts. */
 export const RESERVED_MS_MAX = 1000;
 
 /** The calls that are specific to a shared store: a directory that several processes have open. */

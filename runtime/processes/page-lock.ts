@@ -18,10 +18,10 @@ import {
   isWriting,
   type LockPage,
 } from '../../shared-memory/lock-page.ts';
-import { HeaderMarks, Mark, writeMark } from '../store/header-marks.ts';
-import type { PageUsers } from '../store/page-users.ts';
-import type { StoreFile } from '../store/store-file.ts';
-import type { SystemWriteLock } from '../store/store-lock.ts';
+import { HeaderMarks, Mark, writeMark } from '../store/format/header-marks.ts';
+import type { StoreFile } from '../store/format/store-file.ts';
+import type { PageUsers } from '../store/locks/page-users.ts';
+import type { SystemWriteLock } from '../store/locks/store-lock.ts';
 
 /**
  * The reservation for a plain change, and for the first attempt of a transaction. It outlasts a time slice of

@@ -10,8 +10,8 @@ import { randomInt } from 'node:crypto';
 import { isMainThread } from 'node:worker_threads';
 import { requirePackage } from '../../actors/start-thread.ts';
 import { LOCK_PAGE_BYTES, LockPage } from '../../shared-memory/lock-page.ts';
-import type { PageName } from '../store/page-users.ts';
-import { probeSystemCalls } from '../store/system-call-filter.ts';
+import { probeSystemCalls } from '../store/files/system-call-filter.ts';
+import type { PageName } from '../store/locks/page-users.ts';
 
 const [IPC_PRIVATE, IPC_RMID, SHM_REMAP, OWNER_ONLY] = [0, 0, 0o40000, 0o600];
 /** PROT_READ and PROT_WRITE; MAP_PRIVATE, MAP_FIXED and MAP_ANONYMOUS. */

@@ -9,7 +9,7 @@ import {
 } from '../../shared-memory/process-table.ts';
 import { monotonicMs } from '../../shared-memory/real-time.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
-import { livenessSourcesOf, ProcessFile, rosterOn } from '../store/process-files.ts';
+import { livenessSourcesOf, ProcessFile, rosterOn } from '../store/locks/process-files.ts';
 import { currentSessionState, ProcessLiveness } from './process-liveness.ts';
 
 const NUMBER = 7;

@@ -19,8 +19,8 @@ import {
   HEARTBEAT_MS_MAX,
   type LivenessSources,
   type ProcessRecord,
-} from '../store/process-files.ts';
-import type { LeaseState } from '../store/process-roster.ts';
+} from '../store/locks/process-files.ts';
+import type { LeaseState } from '../store/locks/process-roster.ts';
 
 /** How long a live process that publishes no record prevents the reuse of segments. */
 export const SILENT_MS_MAX = 10_000;

@@ -15,8 +15,9 @@ import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import type { BackendTask } from '../recovery/housekeeper.ts';
 import { SessionSurvey } from '../recovery/session-survey.ts';
-import { isSameFile } from '../store/disk-folder.ts';
-import { STORE_NAME } from '../store/file-system.ts';
+import { isSameFile } from '../store/files/disk-folder.ts';
+import { STORE_NAME } from '../store/files/file-system.ts';
+import { succeeds } from '../store/files/side-files.ts';
 import {
   type Clocks,
   HEARTBEAT_MS_MAX,
@@ -25,9 +26,8 @@ import {
   ProcessFile,
   type ProcessRecord,
   rosterOn,
-} from '../store/process-files.ts';
-import { succeeds } from '../store/side-files.ts';
-import { replacedError } from '../store/store-lock.ts';
+} from '../store/locks/process-files.ts';
+import { replacedError } from '../store/locks/store-lock.ts';
 import { ProcessLiveness, throwUnlessFileFailure } from './process-liveness.ts';
 import type { SharedStoreLocation } from './store-access.ts';
 

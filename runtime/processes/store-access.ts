@@ -6,10 +6,13 @@ import { LockPage } from '../../shared-memory/lock-page.ts';
 import { performance } from '../../shared-memory/real-time.ts';
 import type { StoreLocation } from '../journal/caller-step.ts';
 import { closedError } from '../log/open-state.ts';
-import { diskFileOn, type FileCheck, fileCheck } from '../store/disk-folder.ts';
-import { STORE_NAME } from '../store/file-system.ts';
-import { type OpenFile, openFile } from '../store/open-file.ts';
-import type { PageName } from '../store/page-users.ts';
+import { diskFileOn, type FileCheck, fileCheck } from '../store/files/disk-folder.ts';
+import { STORE_NAME } from '../store/files/file-system.ts';
+import { succeeds } from '../store/files/side-files.ts';
+import type { StoreFile } from '../store/format/store-file.ts';
+import { readHeader } from '../store/format/store-shape.ts';
+import { type OpenFile, openFile } from '../store/locks/open-file.ts';
+import type { PageName } from '../store/locks/page-users.ts';
 import {
   type LivenessSources,
   listProcesses,
@@ -17,20 +20,17 @@ import {
   type ProcessRecord,
   readProcesses,
   rosterOn,
-} from '../store/process-files.ts';
-import type { ProcessRoster } from '../store/process-roster.ts';
-import { succeeds } from '../store/side-files.ts';
-import { directoryError } from '../store/store-directory.ts';
-import type { StoreFile } from '../store/store-file.ts';
+} from '../store/locks/process-files.ts';
+import type { ProcessRoster } from '../store/locks/process-roster.ts';
+import { directoryError } from '../store/locks/store-directory.ts';
 import {
   lockShared,
   openSystemWriteLock,
   replacedError,
   type SystemWriteLock,
   usePage,
-} from '../store/store-lock.ts';
-import { readHeader } from '../store/store-shape.ts';
-import { unlockAndClose } from '../store/system-lock.ts';
+} from '../store/locks/store-lock.ts';
+import { unlockAndClose } from '../store/locks/system-lock.ts';
 import { PageLock } from './page-lock.ts';
 
 const ZEROS = new Uint8Array(16 * 1024);

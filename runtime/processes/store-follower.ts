@@ -28,9 +28,9 @@ import {
   type BatchReader,
   type FoundBatch,
   type RecordVisitor,
-} from '../store/batch.ts';
-import type { BatchCursor, BatchVisitor } from '../store/batch-cursor.ts';
-import { StoreReplaced } from '../store/segment-writer.ts';
+} from '../store/format/batch.ts';
+import type { BatchCursor, BatchVisitor } from '../store/format/batch-cursor.ts';
+import { StoreReplaced } from '../store/format/segment-writer.ts';
 
 /** A cursor that is this many positions behind the tail skips the batches that other threads have applied. */
 const JUMP_POSITIONS_MIN = 8;

@@ -19,23 +19,23 @@ import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { SharedFile } from '../../shared-memory/shared-file.ts';
 import type { StoreProgress } from '../../shared-memory/store-progress.ts';
 import { WAKE_ON_LOG } from '../../shared-memory/view-table.ts';
-import { BATCH_HEADER_BYTES, END_MARK_BYTES, UNSYNCED_MAX } from '../store/batch.ts';
-import { type BatchCursor, NO_VISITOR } from '../store/batch-cursor.ts';
-import { BatchWriter, endMarkOf } from '../store/batch-writer.ts';
-import type { FileCheck } from '../store/disk-folder.ts';
-import { isFailedSync, writeFully } from '../store/file-system.ts';
-import { HeaderMarks, Mark, writeMark } from '../store/header-marks.ts';
-import { segmentsFrom, withoutOriginals } from '../store/segment-list.ts';
+import type { FileCheck } from '../store/files/disk-folder.ts';
+import { isFailedSync, writeFully } from '../store/files/file-system.ts';
+import { BATCH_HEADER_BYTES, END_MARK_BYTES, UNSYNCED_MAX } from '../store/format/batch.ts';
+import { type BatchCursor, NO_VISITOR } from '../store/format/batch-cursor.ts';
+import { BatchWriter, endMarkOf } from '../store/format/batch-writer.ts';
+import { HeaderMarks, Mark, writeMark } from '../store/format/header-marks.ts';
+import { segmentsFrom, withoutOriginals } from '../store/format/segment-list.ts';
 import {
   type BatchFields,
   RESERVED_SHARE,
   SegmentWriter,
   StoreReplaced,
-} from '../store/segment-writer.ts';
-import { segmentOffset, segmentsIn } from '../store/segments.ts';
+} from '../store/format/segment-writer.ts';
+import { segmentOffset, segmentsIn } from '../store/format/segments.ts';
+import type { StoreFile } from '../store/format/store-file.ts';
+import { contentsOf } from '../store/format/store-scanner.ts';
 import { type FileStep, shrinkStep } from '../store/shrinking.ts';
-import type { StoreFile } from '../store/store-file.ts';
-import { contentsOf } from '../store/store-scanner.ts';
 
 /**
  * The grant window of a shared store. It counts batches as well as positions, because a batch has at most one

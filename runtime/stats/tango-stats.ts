@@ -10,7 +10,7 @@ import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LogClient } from '../log/log-client.ts';
 import { dataBytesMax } from '../objects/checkpoints/data-quota.ts';
 import type { Recovered } from '../store/disk-store.ts';
-import type { ProcessStats } from '../store/process-files.ts';
+import type { ProcessStats } from '../store/locks/process-files.ts';
 import type { StateSizes } from './state-sizes.ts';
 
 /** The statistics that {@link Tango.stats} returns. See docs/operations/metrics.md. */

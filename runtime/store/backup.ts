@@ -8,19 +8,24 @@ import type { Position } from '../log/log-entry.ts';
 import { countTrimmed } from '../log/position-reader.ts';
 import { type Procedure, pause } from '../log/procedure.ts';
 import { readPosition } from '../log/read.ts';
-import { ownershipOfCopy } from './file-ownership.ts';
-import type { Folder } from './file-system.ts';
-import { Mark, writeMark } from './header-marks.ts';
-import { LogBatches } from './log-batches.ts';
-import { EMPTY, SegmentWriter } from './segment-writer.ts';
-import { acquireDirectory, checkHasNoStore, directoryError, hasStore } from './store-directory.ts';
+import { ownershipOfCopy } from './files/file-ownership.ts';
+import type { Folder } from './files/file-system.ts';
+import { Mark, writeMark } from './format/header-marks.ts';
+import { EMPTY, SegmentWriter } from './format/segment-writer.ts';
 import {
   createTemporaryStore,
   installStore,
   removeTemporaryStore,
   type StoreFile,
-} from './store-file.ts';
-import { ID_END, shapeOf } from './store-shape.ts';
+} from './format/store-file.ts';
+import { ID_END, shapeOf } from './format/store-shape.ts';
+import {
+  acquireDirectory,
+  checkHasNoStore,
+  directoryError,
+  hasStore,
+} from './locks/store-directory.ts';
+import { LogBatches } from './log-batches.ts';
 
 /** What a backup or a migration needs from its thread. `holds` keeps automatic trims below a position. */
 export interface LogToCopy {

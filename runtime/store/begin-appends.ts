@@ -1,14 +1,14 @@
 /** The first writes to a store that has been opened (docs/reference/format.md#opening). */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
-import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './batch.ts';
-import { BatchWriter } from './batch-writer.ts';
-import type { OpenFile } from './file-system.ts';
-import { HeaderMarks, Mark, writeMark } from './header-marks.ts';
-import { SegmentWriter } from './segment-writer.ts';
-import type { StoreFile } from './store-file.ts';
-import { type StoreContents, syncRecovered } from './store-scanner.ts';
-import { upgradeFormat } from './store-shape.ts';
+import type { OpenFile } from './files/file-system.ts';
+import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './format/batch.ts';
+import { BatchWriter } from './format/batch-writer.ts';
+import { HeaderMarks, Mark, writeMark } from './format/header-marks.ts';
+import { SegmentWriter } from './format/segment-writer.ts';
+import type { StoreFile } from './format/store-file.ts';
+import { type StoreContents, syncRecovered } from './format/store-scanner.ts';
+import { upgradeFormat } from './format/store-shape.ts';
 
 /** The end of a store's file, and the grant window that its last batch records. */
 export interface OpenedStore {

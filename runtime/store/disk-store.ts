@@ -27,17 +27,9 @@ import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
 import { checkOpenOptions } from '../options/open-options.ts';
 import { beginAppends, type OpenedStore } from './begin-appends.ts';
-import { type FileIdentity, isLink } from './disk-folder.ts';
 import { readFromStore } from './file-reader.ts';
-import { STORE_NAME } from './file-system.ts';
-import { checkNotMoved } from './moved-store.ts';
-import {
-  acquireDirectory,
-  checkHasStore,
-  directoryError,
-  hasStore,
-  type StoreDirectory,
-} from './store-directory.ts';
+import { type FileIdentity, isLink } from './files/disk-folder.ts';
+import { STORE_NAME } from './files/file-system.ts';
 import {
   createTemporaryStore,
   installStore,
@@ -45,10 +37,18 @@ import {
   openStore,
   removeTemporaryStore,
   type StoreFile,
-} from './store-file.ts';
+} from './format/store-file.ts';
+import { NO_CONTENTS, type StoreContents, StoreScanner } from './format/store-scanner.ts';
+import { grownSizes, ID_END, limitOf, type StoreShape, shapeOf } from './format/store-shape.ts';
+import {
+  acquireDirectory,
+  checkHasStore,
+  directoryError,
+  hasStore,
+  type StoreDirectory,
+} from './locks/store-directory.ts';
+import { checkNotMoved } from './moved-store.ts';
 import { StoreRewriter } from './store-rewriter.ts';
-import { NO_CONTENTS, type StoreContents, StoreScanner } from './store-scanner.ts';
-import { grownSizes, ID_END, limitOf, type StoreShape, shapeOf } from './store-shape.ts';
 import { openWindow } from './window.ts';
 
 /**

@@ -14,7 +14,7 @@ import { trimEntry } from '../log/requested-trim.ts';
 import { buildSequencer } from '../recovery/sequencer-build.ts';
 import { SimulatedLog } from '../simulation/simulated-log.ts';
 import { replace } from '../simulation/simulated-memory.ts';
-import { STORE_NAME } from './file-system.ts';
+import { STORE_NAME } from './files/file-system.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { smallShape } from './testing/store-entries.ts';
 

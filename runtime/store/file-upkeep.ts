@@ -7,9 +7,9 @@
  */
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { LogAccess } from '../log/log-access.ts';
-import { isFailedSync, isFull } from './file-system.ts';
-import type { SegmentWriter } from './segment-writer.ts';
-import type { Segments } from './segments.ts';
+import { isFailedSync, isFull } from './files/file-system.ts';
+import type { SegmentWriter } from './format/segment-writer.ts';
+import type { Segments } from './format/segments.ts';
 import { ShrinkSchedule } from './shrinking.ts';
 
 /** How long the free space is cached, and how long the file is not grown after a failed attempt. */

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { STILL_IN_USE } from '../../actors/message.ts';
 import { Erasure } from './file-vacuum.ts';
-import { SegmentWriter } from './segment-writer.ts';
+import { SegmentWriter } from './format/segment-writer.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { entryWith, smallShape } from './testing/store-entries.ts';
 import { StoreModel } from './testing/store-model.ts';

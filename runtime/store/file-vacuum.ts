@@ -16,11 +16,11 @@ import {
   STILL_IN_USE,
 } from '../../actors/message.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
-import { BATCH_HEADER_BYTES, END_MARK_BYTES, follows } from './batch.ts';
-import { bytesBeforeZeros, type OpenFile } from './file-system.ts';
-import { BatchLoader } from './segment-index.ts';
-import type { SegmentWriter } from './segment-writer.ts';
-import { segmentOffset, writeZeros } from './segments.ts';
+import { bytesBeforeZeros, type OpenFile } from './files/file-system.ts';
+import { BATCH_HEADER_BYTES, END_MARK_BYTES, follows } from './format/batch.ts';
+import { BatchLoader } from './format/segment-index.ts';
+import type { SegmentWriter } from './format/segment-writer.ts';
+import { segmentOffset, writeZeros } from './format/segments.ts';
 import { type ShrinkCalls, shrinkStep } from './shrinking.ts';
 
 interface Request extends RequestHead {

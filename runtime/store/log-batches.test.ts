@@ -1,9 +1,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { clientOfLog } from '../testing/client-of-log.ts';
-import { BATCH_HEADER_BYTES } from './batch.ts';
+import { BATCH_HEADER_BYTES } from './format/batch.ts';
+import type { SegmentWriter } from './format/segment-writer.ts';
 import { LogBatches } from './log-batches.ts';
-import type { SegmentWriter } from './segment-writer.ts';
 
 const SEGMENT_BYTES = 4096;
 const logBatches = suite('log batches');

@@ -8,9 +8,9 @@ import {
 } from '../../shared-memory/entry-layout.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { PositionReader } from '../log/position-reader.ts';
-import { Absent, BATCH_HEADER_BYTES } from './batch.ts';
-import { BatchWriter } from './batch-writer.ts';
-import type { SegmentWriter } from './segment-writer.ts';
+import { Absent, BATCH_HEADER_BYTES } from './format/batch.ts';
+import { BatchWriter } from './format/batch-writer.ts';
+import type { SegmentWriter } from './format/segment-writer.ts';
 
 /** The size limit of a batch, unless one entry can be larger. It is large enough to amortize the sync. */
 const BATCH_BYTES_MAX = 256 * 1024;

@@ -4,9 +4,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { TangoError } from '../../common/tango-error.ts';
-import { DiskFolder } from './disk-folder.ts';
-import { writeFully } from './file-system.ts';
-import { directoryError } from './store-directory.ts';
+import { DiskFolder } from './files/disk-folder.ts';
+import { writeFully } from './files/file-system.ts';
+import { directoryError } from './locks/store-directory.ts';
 
 const NAME = 'moved-to-etcd.json';
 const NEW_NAME = `${NAME}.new`;

@@ -11,26 +11,26 @@ import type { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
-import { BATCH_HEADER_BYTES, RUN_BYTES } from './batch.ts';
-import { holderOf } from './directory-lock.ts';
+import { FileReader } from './file-reader.ts';
 import {
   DiskFolder,
   diskFileOn,
   modifiedMs,
   sharedDiskFile,
   unlessMissing,
-} from './disk-folder.ts';
-import { FileReader } from './file-reader.ts';
-import type { OpenFile, ReadableFile } from './file-system.ts';
-import { STORE_NAME } from './file-system.ts';
-import { listProcesses } from './process-files.ts';
-import type { StoreEnd } from './segment-writer.ts';
-import { segmentOffset } from './segments.ts';
+} from './files/disk-folder.ts';
+import type { OpenFile, ReadableFile } from './files/file-system.ts';
+import { STORE_NAME } from './files/file-system.ts';
+import { TolerantFile } from './files/tolerant-file.ts';
+import { BATCH_HEADER_BYTES, RUN_BYTES } from './format/batch.ts';
+import type { StoreEnd } from './format/segment-writer.ts';
+import { segmentOffset } from './format/segments.ts';
+import { type StoreContents, StoreScanner, type StoreVisitor } from './format/store-scanner.ts';
+import { damagedError, RECOVER_REMEDY, readHeader, type StoreShape } from './format/store-shape.ts';
+import { holderOf } from './locks/directory-lock.ts';
+import { listProcesses } from './locks/process-files.ts';
+import { directoryError } from './locks/store-directory.ts';
 import { copyStore, copyStoreInSlices, type StoreCopy } from './store-copy.ts';
-import { directoryError } from './store-directory.ts';
-import { type StoreContents, StoreScanner, type StoreVisitor } from './store-scanner.ts';
-import { damagedError, RECOVER_REMEDY, readHeader, type StoreShape } from './store-shape.ts';
-import { TolerantFile } from './tolerant-file.ts';
 import { openWindow } from './window.ts';
 
 export interface ReadOptions {

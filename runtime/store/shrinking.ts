@@ -6,8 +6,8 @@
  *
  * The file is a valid store after every disk call (segments.ts).
  */
-import type { SegmentWriter } from './segment-writer.ts';
-import { MOVABLE_MAX, type Segments } from './segments.ts';
+import type { SegmentWriter } from './format/segment-writer.ts';
+import { MOVABLE_MAX, type Segments } from './format/segments.ts';
 
 /** The free segments to retain: the spare, and the next one to be written. */
 const FREE_RETAINED = 2;

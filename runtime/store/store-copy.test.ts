@@ -2,14 +2,14 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
-import { BatchWriter } from './batch-writer.ts';
-import type { OpenFile } from './file-system.ts';
-import { EMPTY, SegmentWriter } from './segment-writer.ts';
+import type { OpenFile } from './files/file-system.ts';
+import { BatchWriter } from './format/batch-writer.ts';
+import { EMPTY, SegmentWriter } from './format/segment-writer.ts';
+import type { StoreFile } from './format/store-file.ts';
+import { StoreScanner } from './format/store-scanner.ts';
+import { encodeShape, SHAPE_BYTES, type StoreShape } from './format/store-shape.ts';
 import { shrinkStep } from './shrinking.ts';
 import { copyStore } from './store-copy.ts';
-import type { StoreFile } from './store-file.ts';
-import { StoreScanner } from './store-scanner.ts';
-import { encodeShape, SHAPE_BYTES, type StoreShape } from './store-shape.ts';
 
 const SIZES = { entryBytesMax: 1024, logBytes: 2 ** 16, storageUnits: 1, replicas: 1 };
 const SHAPE: StoreShape = { ...SIZES, id: 7, segmentBytes: 4096, backpointers: 4 };

@@ -12,15 +12,15 @@ import { checkSignal } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { WORD_BYTES } from '../../shared-memory/words.ts';
 import { yieldToEventLoop } from '../log/abort.ts';
-import { BatchCursor, type BatchVisitor } from './batch-cursor.ts';
-import { type OpenFile, STORE_NAME, writeFully } from './file-system.ts';
-import { segmentsFrom, withoutOriginals } from './segment-list.ts';
-import { StoreReplaced } from './segment-writer.ts';
-import { segmentOffset, segmentsIn } from './segments.ts';
-import type { StoreFile } from './store-file.ts';
+import { type OpenFile, STORE_NAME, writeFully } from './files/file-system.ts';
+import { BatchCursor, type BatchVisitor } from './format/batch-cursor.ts';
+import { segmentsFrom, withoutOriginals } from './format/segment-list.ts';
+import { StoreReplaced } from './format/segment-writer.ts';
+import { segmentOffset, segmentsIn } from './format/segments.ts';
+import type { StoreFile } from './format/store-file.ts';
+import { type StoreContents, StoreScanner } from './format/store-scanner.ts';
+import { damagedError, encodeShape, ID_END } from './format/store-shape.ts';
 import { StoreRewriter } from './store-rewriter.ts';
-import { type StoreContents, StoreScanner } from './store-scanner.ts';
-import { damagedError, encodeShape, ID_END } from './store-shape.ts';
 
 const ATTEMPTS_MAX = 100;
 /** Damage is reported once this many consecutive attempts have failed at the same position. */

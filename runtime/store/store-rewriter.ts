@@ -1,11 +1,11 @@
 /** Copies a store into a new file, when a log is reopened with larger sizes, and for copyStore(). */
-import type { Absent } from './batch.ts';
-import { BatchWriter } from './batch-writer.ts';
-import { Mark, writeMark } from './header-marks.ts';
+import type { Absent } from './format/batch.ts';
+import { BatchWriter } from './format/batch-writer.ts';
+import { Mark, writeMark } from './format/header-marks.ts';
+import { EMPTY, SegmentWriter } from './format/segment-writer.ts';
+import type { StoreFile } from './format/store-file.ts';
+import type { StoreContents, StoreVisitor } from './format/store-scanner.ts';
 import { FIRST_BATCH_BYTES } from './log-batches.ts';
-import { EMPTY, SegmentWriter } from './segment-writer.ts';
-import type { StoreFile } from './store-file.ts';
-import type { StoreContents, StoreVisitor } from './store-scanner.ts';
 
 export class StoreRewriter implements StoreVisitor {
   readonly #to: StoreFile;

@@ -12,8 +12,8 @@ import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { dropFromUnits } from '../log/chain.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { trimMissingPrefix } from '../log/trims.ts';
-import type { StoreFile } from './store-file.ts';
-import type { StoreContents } from './store-scanner.ts';
+import type { StoreFile } from './format/store-file.ts';
+import type { StoreContents } from './format/store-scanner.ts';
 
 /** How many of the newest bytes stay in memory, so that slightly lagging threads need not read the file. */
 const WINDOW_BYTES = 2 * 1024 * 1024;

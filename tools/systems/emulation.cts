@@ -12,7 +12,7 @@ const { syncBuiltinESMExports } = require('node:module') as typeof import('node:
 const { before, systemError } =
   require('./interception.cjs') as import('./interception.cts').Interception;
 
-type SystemLocks = import('../../runtime/store/lock-addon.ts').SystemLocks;
+type SystemLocks = import('../../runtime/store/locks/lock-addon.ts').SystemLocks;
 
 const { EMULATED_PLATFORM: platform = '', EMULATED_STATE } = process.env;
 

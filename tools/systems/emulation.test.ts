@@ -9,7 +9,7 @@ const define = process.platform === 'linux' ? emulation : emulation.skip;
 /** Every program prints the outcomes of its calls. It runs in a thread that drops the preloaded files. */
 const PRELUDE = `
   import fs from 'node:fs';
-  import { loadLocks } from './node_modules/tangolog/dist/runtime/store/lock-addon.js';
+  import { loadLocks } from './node_modules/tangolog/dist/runtime/store/locks/lock-addon.js';
   const attempt = async (call) => {
     try { await call(); console.log('ok'); } catch ({ code }) { console.log(code ?? 'error'); }
   };`;

@@ -12,7 +12,7 @@ const { join, resolve } = require('node:path') as typeof import('node:path');
 const { after, before, replace, systemError } =
   require('./interception.cjs') as import('./interception.cts').Interception;
 
-type SystemLocks = import('../../runtime/store/lock-addon.ts').SystemLocks;
+type SystemLocks = import('../../runtime/store/locks/lock-addon.ts').SystemLocks;
 type FileHandle = import('node:fs/promises').FileHandle;
 
 /** The functions of Linux, from before any interception. */

@@ -2,7 +2,7 @@
 
 import type { ReportProgress } from '../../../common/text/progress.ts';
 import { withReadOnlyStore } from '../../../runtime/read-only-log.ts';
-import { hasStore } from '../../../runtime/store/store-directory.ts';
+import { hasStore } from '../../../runtime/store/locks/store-directory.ts';
 import { TangoMap } from '../../../tango-objects/map/tango-map.ts';
 import { isLockTable } from '../../../tango-objects/monitoring/object-info.ts';
 import { OBJECT_NAMES } from './bank.ts';

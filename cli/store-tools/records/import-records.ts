@@ -3,7 +3,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { count } from '../../../common/text/numbers.ts';
 import type { ReportProgress } from '../../../common/text/progress.ts';
 import { checkUnreservedName } from '../../../runtime/objects/base/object-type.ts';
-import { hasStore } from '../../../runtime/store/store-directory.ts';
+import { hasStore } from '../../../runtime/store/locks/store-directory.ts';
 import { open } from '../../../tango-objects/tango.ts';
 import { createStore } from '../create-store.ts';
 import { addMap, type Fill } from './add-map.ts';

@@ -3,6 +3,7 @@
  * that follows damage, and it also finds the trimmed batches that have not been overwritten yet.
  */
 import { crc32 } from 'node:zlib';
+import type { TolerantFile } from '../../../runtime/store/files/tolerant-file.ts';
 import {
   BATCH_HEADER_BYTES,
   BatchReader,
@@ -13,11 +14,10 @@ import {
   NUMBER,
   RECORDS_CHECKSUM,
   SEGMENTS,
-} from '../../../runtime/store/batch.ts';
-import type { FileShape } from '../../../runtime/store/segment-index.ts';
-import { displacementOf, SEGMENTS_MIN } from '../../../runtime/store/segments.ts';
-import { SHAPE_BYTES } from '../../../runtime/store/store-shape.ts';
-import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
+} from '../../../runtime/store/format/batch.ts';
+import type { FileShape } from '../../../runtime/store/format/segment-index.ts';
+import { displacementOf, SEGMENTS_MIN } from '../../../runtime/store/format/segments.ts';
+import { SHAPE_BYTES } from '../../../runtime/store/format/store-shape.ts';
 import { LONG_BYTES, WORD_BYTES } from '../../../shared-memory/words.ts';
 import { type FlippedBit, findFlippedBit, tryEachBit } from './flipped-bit.ts';
 

@@ -1,16 +1,20 @@
 /** Reads the first block of a damaged store, or infers the store's shape from its batches. */
 import { TangoError } from '../../../common/tango-error.ts';
 import { checkOpenOptions } from '../../../runtime/options/open-options.ts';
-import { BATCH_HEADER_BYTES, BatchReader, type FoundBatch } from '../../../runtime/store/batch.ts';
-import { STORE_NAME } from '../../../runtime/store/file-system.ts';
-import type { FileShape } from '../../../runtime/store/segment-index.ts';
+import { STORE_NAME } from '../../../runtime/store/files/file-system.ts';
+import type { TolerantFile } from '../../../runtime/store/files/tolerant-file.ts';
+import {
+  BATCH_HEADER_BYTES,
+  BatchReader,
+  type FoundBatch,
+} from '../../../runtime/store/format/batch.ts';
+import type { FileShape } from '../../../runtime/store/format/segment-index.ts';
 import {
   readHeader,
   SHAPE_BYTES,
   type StoreShape,
   shapeOf,
-} from '../../../runtime/store/store-shape.ts';
-import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
+} from '../../../runtime/store/format/store-shape.ts';
 import { BACKPOINTERS_MAX } from '../../../shared-memory/sequencer-layout.ts';
 import { alignUp, LONG_BYTES, WORD_BYTES } from '../../../shared-memory/words.ts';
 import { findBatches, mayBeHeader } from './find-batches.ts';

@@ -16,9 +16,9 @@ import {
   recordBytes,
 } from '../../../runtime/objects/records/record.ts';
 import { encodeBatch, encodeRecord } from '../../../runtime/objects/records/record-writer.ts';
-import { Absent } from '../../../runtime/store/batch.ts';
-import { EMPTY } from '../../../runtime/store/segment-writer.ts';
-import type { StoreFile } from '../../../runtime/store/store-file.ts';
+import { Absent } from '../../../runtime/store/format/batch.ts';
+import { EMPTY } from '../../../runtime/store/format/segment-writer.ts';
+import type { StoreFile } from '../../../runtime/store/format/store-file.ts';
 import { StoreRewriter } from '../../../runtime/store/store-rewriter.ts';
 import * as layout from '../../../shared-memory/entry-layout.ts';
 import { stageHeader } from '../../../shared-memory/entry-writer.ts';

@@ -11,16 +11,16 @@ import {
   RecordKind,
   streamsOf,
 } from '../../../runtime/objects/records/record.ts';
+import type { TolerantFile } from '../../../runtime/store/files/tolerant-file.ts';
 import {
   Absent,
   BATCH_HEADER_BYTES,
   BatchReader,
   type RecordVisitor,
   RUN_BYTES,
-} from '../../../runtime/store/batch.ts';
-import type { FileShape } from '../../../runtime/store/segment-index.ts';
-import { SHAPE_BYTES } from '../../../runtime/store/store-shape.ts';
-import type { TolerantFile } from '../../../runtime/store/tolerant-file.ts';
+} from '../../../runtime/store/format/batch.ts';
+import type { FileShape } from '../../../runtime/store/format/segment-index.ts';
+import { SHAPE_BYTES } from '../../../runtime/store/format/store-shape.ts';
 import { ENTRY_HEADER_BYTES, EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { LONG_BYTES, WORD_BYTES } from '../../../shared-memory/words.ts';
 import { endPositionOf, type LocatedBatch } from './find-batches.ts';

@@ -3,12 +3,12 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { LogMemory } from '../../../actors/log-memory.ts';
-import { DiskFolder } from '../../../runtime/store/disk-folder.ts';
-import type { OpenFile } from '../../../runtime/store/file-system.ts';
-import { STORE_NAME } from '../../../runtime/store/file-system.ts';
-import { HeaderMarks, Mark } from '../../../runtime/store/header-marks.ts';
-import { StoreScanner } from '../../../runtime/store/store-scanner.ts';
-import { readHeader } from '../../../runtime/store/store-shape.ts';
+import { DiskFolder } from '../../../runtime/store/files/disk-folder.ts';
+import type { OpenFile } from '../../../runtime/store/files/file-system.ts';
+import { STORE_NAME } from '../../../runtime/store/files/file-system.ts';
+import { HeaderMarks, Mark } from '../../../runtime/store/format/header-marks.ts';
+import { StoreScanner } from '../../../runtime/store/format/store-scanner.ts';
+import { readHeader } from '../../../runtime/store/format/store-shape.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../../tango-objects/tango.ts';
 

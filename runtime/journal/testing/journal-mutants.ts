@@ -7,7 +7,7 @@ const RESULTS = 'tango-objects/testing/disk/durable-results';
 const CLOSING = 'tango-objects/testing/disk/closing';
 const BACKUPS = 'tango-objects/testing/history/trimmed-backups';
 const BACKUP = 'runtime/store/backup';
-const WRITER = 'runtime/store/segment-writer';
+const WRITER = 'runtime/store/format/segment-writer';
 const JOURNAL = 'runtime/journal/journal';
 const CALLER = 'runtime/journal/caller-step';
 const LOST =
@@ -32,7 +32,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'the name of a new store is not synced',
-    file: 'runtime/store/store-file',
+    file: 'runtime/store/format/store-file',
     edits: [
       [
         'folder.rename(NEW_NAME, STORE_NAME);\n    folder.sync();',
@@ -43,13 +43,13 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'records have no checksum',
-    file: 'runtime/store/batch',
+    file: 'runtime/store/format/batch',
     edits: [['return recordsChecksum(this.#words', 'return true || recordsChecksum(this.#words']],
     seenBy: [IMAGES, /nothing comes after the end|reads return the written data/, FEW],
   },
   {
     what: 'a header has no checksum',
-    file: 'runtime/store/batch',
+    file: 'runtime/store/format/batch',
     edits: [['this.fileOffset + at) !== checksum', 'this.fileOffset + at) === undefined']],
     seenBy: [FAULTS, /FAIL/],
   },
@@ -95,9 +95,9 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'the upgrade of a format is not synced',
-    file: 'runtime/store/store-shape',
+    file: 'runtime/store/format/store-shape',
     edits: [['file.sync();', '']],
-    seenBy: ['runtime/store/store-shape', /FAIL/],
+    seenBy: ['runtime/store/format/store-shape', /FAIL/],
   },
   {
     what: 'results are acknowledged before they are durable',
@@ -253,20 +253,20 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'recovery ignores the durable mark',
-    file: 'runtime/store/store-scanner',
+    file: 'runtime/store/format/store-scanner',
     edits: [['(last?.batch.number ?? 0) < durable', 'false']],
-    seenBy: ['runtime/store/header-marks', /the loss of a marked batch/],
+    seenBy: ['runtime/store/format/header-marks', /the loss of a marked batch/],
   },
   {
     what: 'a writer does not share the durable mark that it has written',
-    file: 'runtime/store/header-marks',
+    file: 'runtime/store/format/header-marks',
     edits: [['shared.raiseMarkedBatch(number)', '']],
-    seenBy: ['runtime/store/header-marks', /FAIL.*a new writer notices/],
+    seenBy: ['runtime/store/format/header-marks', /FAIL.*a new writer notices/],
   },
   {
     what: 'recovery does not search a free segment for later batches',
-    file: 'runtime/store/store-scanner',
+    file: 'runtime/store/format/store-scanner',
     edits: [['if (!isClosed)', 'if (false)']],
-    seenBy: ['runtime/store/header-marks', /the stale start of a reused segment/],
+    seenBy: ['runtime/store/format/header-marks', /the stale start of a reused segment/],
   },
 ];

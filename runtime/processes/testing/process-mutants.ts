@@ -3,8 +3,8 @@ import type { CatchingTest, Mutant } from '../../testing/simulation/mutant-copy.
 const WRITER = 'runtime/processes/store-writer';
 const FOLLOWER = 'runtime/processes/store-follower';
 const MEMBER = 'runtime/processes/store-member';
-const CURSOR = 'runtime/store/batch-cursor';
-const RECOVERY = 'runtime/store/store-scanner';
+const CURSOR = 'runtime/store/format/batch-cursor';
+const RECOVERY = 'runtime/store/format/store-scanner';
 const OTHER = 'runtime/processes/process-liveness';
 const WATCH = 'runtime/processes/process-watch';
 const RELIES = /no process relies on a session that counts as dead/;
@@ -95,7 +95,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a process that was frozen misses a forced trim whose batch is overwritten',
-    file: 'runtime/store/batch-cursor',
+    file: 'runtime/store/format/batch-cursor',
     edits: [['start.first === tail)', 'false)']],
     seenBy: [REGRESSIONS, /a forced trim whose batch was overwritten/],
   },
@@ -119,13 +119,13 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'recovery takes an unsynced batch for durable',
-    file: 'runtime/store/batch',
+    file: 'runtime/store/format/batch',
     edits: [['later.number - (later.unsynced ?? 0) > number', 'true']],
     seenBy: [REGRESSIONS, DAMAGED],
   },
   {
     what: 'recovery takes a durable batch for unsynced',
-    file: 'runtime/store/batch',
+    file: 'runtime/store/format/batch',
     edits: [['(later.unsynced ?? 0) > number', '(later.unsynced ?? 0) > number + 1']],
     seenBy: simulation(/damage to a durable batch is detected/, 4),
   },

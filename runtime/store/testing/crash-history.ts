@@ -5,8 +5,8 @@
  */
 import { Random } from '../../../actors/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import { STORE_NAME } from '../file-system.ts';
-import type { StoreShape } from '../store-shape.ts';
+import { STORE_NAME } from '../files/file-system.ts';
+import type { StoreShape } from '../format/store-shape.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 import { smallShape } from './store-entries.ts';
 import { StoreModel } from './store-model.ts';

@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { setTimeout } from '../../../shared-memory/real-time.ts';
 import { block } from '../../../shared-memory/testing/block.ts';
-import { type DirectoryLock, lockDirectory } from '../directory-lock.ts';
+import { type DirectoryLock, lockDirectory } from '../locks/directory-lock.ts';
 
 export type LockCommand =
   /** Releases the lock and takes it again. */

@@ -2,8 +2,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { codeOfSync, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
-import { DiskFolder } from '../disk-folder.ts';
-import { type Folder, type OpenFile, writeFully } from '../file-system.ts';
+import { DiskFolder } from '../files/disk-folder.ts';
+import { type Folder, type OpenFile, writeFully } from '../files/file-system.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 
 const SECTOR = 512;

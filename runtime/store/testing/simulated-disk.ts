@@ -10,7 +10,7 @@
  */
 import type { Random } from '../../../actors/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import type { Folder, OpenFile } from '../file-system.ts';
+import type { Folder, OpenFile } from '../files/file-system.ts';
 import { DiskCalls } from './disk-calls.ts';
 import { type Choose, FileContents, type SectorBytes } from './file-contents.ts';
 

@@ -8,14 +8,14 @@ import {
   STREAM_COUNT_WORD,
   streamHeaderWords,
 } from '../../../shared-memory/entry-layout.ts';
-import type { Folder } from '../file-system.ts';
+import type { Folder } from '../files/file-system.ts';
 import {
   createTemporaryStore,
   installStore,
   removeTemporaryStore,
   type StoreFile,
-} from '../store-file.ts';
-import type { StoreShape } from '../store-shape.ts';
+} from '../format/store-file.ts';
+import type { StoreShape } from '../format/store-shape.ts';
 
 const BACKPOINTERS = 4;
 

@@ -3,8 +3,8 @@
  * Tests compare the recovered store with the model, position by position.
  */
 import { assert } from '../../../shared-memory/assert.ts';
-import { Absent } from '../batch.ts';
-import type { StoreContents, StoreVisitor } from '../store-scanner.ts';
+import { Absent } from '../format/batch.ts';
+import type { StoreContents, StoreVisitor } from '../format/store-scanner.ts';
 
 /** The content of a position: an entry's bytes, or the reason why it has no entry. */
 export type Content = Uint8Array | Absent;

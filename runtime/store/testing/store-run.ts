@@ -5,14 +5,14 @@
 
 import type { Random } from '../../../actors/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import { Absent, BATCH_HEADER_BYTES } from '../batch.ts';
-import { BatchWriter } from '../batch-writer.ts';
-import type { OpenFile } from '../file-system.ts';
-import { STORE_NAME } from '../file-system.ts';
-import { SegmentWriter } from '../segment-writer.ts';
-import { openStore } from '../store-file.ts';
-import { type StoreContents, StoreScanner } from '../store-scanner.ts';
-import type { StoreShape } from '../store-shape.ts';
+import type { OpenFile } from '../files/file-system.ts';
+import { STORE_NAME } from '../files/file-system.ts';
+import { Absent, BATCH_HEADER_BYTES } from '../format/batch.ts';
+import { BatchWriter } from '../format/batch-writer.ts';
+import { SegmentWriter } from '../format/segment-writer.ts';
+import { openStore } from '../format/store-file.ts';
+import { type StoreContents, StoreScanner } from '../format/store-scanner.ts';
+import type { StoreShape } from '../format/store-shape.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 import { createStore, randomEntry } from './store-entries.ts';
 import { Collected, type Content, type StoreModel } from './store-model.ts';

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { FORMAT } from '../../../runtime/store/store-shape.ts';
+import { FORMAT } from '../../../runtime/store/format/store-shape.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { Peer } from '../processes/peer.ts';

@@ -2,14 +2,14 @@
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { hasUsers, tryUsePage } from '../../../runtime/store/page-users.ts';
-import { listProcesses, rosterOn } from '../../../runtime/store/process-files.ts';
+import { hasUsers, tryUsePage } from '../../../runtime/store/locks/page-users.ts';
+import { listProcesses, rosterOn } from '../../../runtime/store/locks/process-files.ts';
 import {
   addon,
   type ByteRange,
   tryLockRange,
   unlockRange,
-} from '../../../runtime/store/system-lock.ts';
+} from '../../../runtime/store/locks/system-lock.ts';
 import { LockPage } from '../../../shared-memory/lock-page.ts';
 import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { SharedDirectory } from './shared-directory.ts';

@@ -2,10 +2,10 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { lockDirectory } from '../../../runtime/store/directory-lock.ts';
-import { waitForDirectory } from '../../../runtime/store/store-directory.ts';
-import { FORMAT } from '../../../runtime/store/store-shape.ts';
-import { isRangeLocked, tryLockRange } from '../../../runtime/store/system-lock.ts';
+import { FORMAT } from '../../../runtime/store/format/store-shape.ts';
+import { lockDirectory } from '../../../runtime/store/locks/directory-lock.ts';
+import { waitForDirectory } from '../../../runtime/store/locks/store-directory.ts';
+import { isRangeLocked, tryLockRange } from '../../../runtime/store/locks/system-lock.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { LockHold } from '../../lock/lock-hold.ts';

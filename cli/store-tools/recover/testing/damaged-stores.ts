@@ -5,10 +5,10 @@ import { FIRST_OBJECT_ID } from '../../../../runtime/objects/base/checkpoint-ind
 import type { BatchRecord } from '../../../../runtime/objects/records/record.ts';
 import { encodeBatch } from '../../../../runtime/objects/records/record-writer.ts';
 import { checkOpenOptions } from '../../../../runtime/options/open-options.ts';
-import { Absent } from '../../../../runtime/store/batch.ts';
-import { BatchWriter } from '../../../../runtime/store/batch-writer.ts';
-import { encodeShape, shapeOf } from '../../../../runtime/store/store-shape.ts';
-import { TolerantFile } from '../../../../runtime/store/tolerant-file.ts';
+import { TolerantFile } from '../../../../runtime/store/files/tolerant-file.ts';
+import { Absent } from '../../../../runtime/store/format/batch.ts';
+import { BatchWriter } from '../../../../runtime/store/format/batch-writer.ts';
+import { encodeShape, shapeOf } from '../../../../runtime/store/format/store-shape.ts';
 import { EntryKind, streamHeaderWords } from '../../../../shared-memory/entry-layout.ts';
 import { linkIntoStream } from '../../../../shared-memory/stream-header.ts';
 import { writeNewStore } from '../../backup-store.ts';

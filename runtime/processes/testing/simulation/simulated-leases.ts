@@ -11,7 +11,7 @@ import { assert } from '../../../../shared-memory/assert.ts';
 import { firstIncarnation } from '../../../../shared-memory/process-table.ts';
 import { DEFAULT_TIMES } from '../../../log/client-options.ts';
 import { replace } from '../../../simulation/simulated-memory.ts';
-import type { LivenessSources, ProcessRecord } from '../../../store/process-files.ts';
+import type { LivenessSources, ProcessRecord } from '../../../store/locks/process-files.ts';
 import { currentSessionState, SILENT_MS_MAX } from '../../process-liveness.ts';
 import { ProcessWatch, recordOf } from '../../process-watch.ts';
 

@@ -2,8 +2,8 @@
 import { assert } from '../../../../shared-memory/assert.ts';
 import { LOCK_PAGE_BYTES, LockPage } from '../../../../shared-memory/lock-page.ts';
 import { replace } from '../../../simulation/simulated-memory.ts';
-import type { PageUsers } from '../../../store/page-users.ts';
-import type { StoreFile } from '../../../store/store-file.ts';
+import type { StoreFile } from '../../../store/format/store-file.ts';
+import type { PageUsers } from '../../../store/locks/page-users.ts';
 import { PageLock } from '../../page-lock.ts';
 import type { WriteAccess } from '../../store-access.ts';
 

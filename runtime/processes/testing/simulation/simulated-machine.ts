@@ -7,8 +7,8 @@
  */
 import type { Random } from '../../../../actors/simulation/random.ts';
 import { assert } from '../../../../shared-memory/assert.ts';
-import type { OpenFile } from '../../../store/file-system.ts';
-import { STORE_NAME } from '../../../store/file-system.ts';
+import type { OpenFile } from '../../../store/files/file-system.ts';
+import { STORE_NAME } from '../../../store/files/file-system.ts';
 import type { SimulatedDisk } from '../../../store/testing/simulated-disk.ts';
 import { SimulatedLeases } from './simulated-leases.ts';
 import { SimulatedLocks } from './simulated-locks.ts';
