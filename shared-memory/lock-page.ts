@@ -1,5 +1,5 @@
 /**
- * The lock page of a shared store: memory that its processes map (runtime/processes/page-lock.ts). Nothing in
+ * The lock page of a shared store: memory that its processes map (runtime/store/processes/page-lock.ts). Nothing in
  * it outlives them. Each thread that uses the page has an id.
  *
  *    0 +---------------------------------------------------------------+

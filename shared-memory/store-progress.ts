@@ -1,6 +1,6 @@
 /**
  * One process's progress through a shared store, that is, a store that several processes have open
- * (runtime/processes/). Any thread may write any field. If it dies at any point, a field is at worst out of
+ * (runtime/store/processes/). Any thread may write any field. If it dies at any point, a field is at worst out of
  * date.
  *
  *    0 +---------------------------------------------------------------+

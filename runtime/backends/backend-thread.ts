@@ -14,11 +14,11 @@ import type { ActorFactory, BackendThreadData } from './backend.ts';
 export async function loadBackendActor(backend: BackendThreadData): Promise<ActorFactory> {
   switch (backend.kind) {
     case 'disk': {
-      const { journalOn } = await import('../journal/journal.ts');
+      const { journalOn } = await import('../store/journal/journal.ts');
       return (on) => journalOn(on, backend.store);
     }
     case 'shared': {
-      const { loadMaintainer } = await import('../processes/file-maintainer.ts');
+      const { loadMaintainer } = await import('../store/processes/file-maintainer.ts');
       return loadMaintainer(backend.store);
     }
     case 'etcd': {
@@ -33,6 +33,6 @@ export async function loadBackendTask(
   backend: BackendThreadData | undefined,
 ): Promise<((on: ActorThread) => BackendTask) | undefined> {
   if (backend?.kind !== 'shared') return undefined;
-  const { processWatchTask } = await import('../processes/process-watch.ts');
+  const { processWatchTask } = await import('../store/processes/process-watch.ts');
   return (on) => processWatchTask(on, backend.store);
 }

@@ -18,15 +18,15 @@ import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { ClusterMembership } from '../cluster/join-log.ts';
-import type { StoreLocation } from '../journal/caller-step.ts';
 import type { ClientTimes, LinkKind } from '../log/client-options.ts';
 import type { ActorThread, LogClient } from '../log/log-client.ts';
 import type { MailboxLink, MailboxLinkOptions } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
-import type { SharedStoreLocation } from '../processes/store-access.ts';
 import type { TangoStats } from '../stats/tango-stats.ts';
+import type { StoreLocation } from '../store/journal/caller-step.ts';
+import type { SharedStoreLocation } from '../store/processes/store-access.ts';
 import type { FlushableLog } from './closing.ts';
 
 /**

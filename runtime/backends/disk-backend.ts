@@ -2,7 +2,7 @@
  * The backend of a log in a directory that one process has locked. Threads append to shared memory first. The
  * journal, on the backend thread, then writes the entries to the store's file and advances the durable mark.
  * A thread that waits for the disk may do that itself (journal/caller-step.ts). The file format and the
- * journal are in runtime/store/ and runtime/journal/, which are loaded on demand.
+ * journal are in runtime/store/ and runtime/store/journal/, which are loaded on demand.
  */
 import { isMainThread } from 'node:worker_threads';
 import type { HostedActors } from '../../actors/actor-thread.ts';
@@ -11,7 +11,6 @@ import { asSignal } from '../../common/arguments.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
-import type { StoreLocation } from '../journal/caller-step.ts';
 import { isJournalMissing } from '../log/client-options.ts';
 import { checkCanBecomeDurable, untilDurable } from '../log/durable-results.ts';
 import type { ActorThread, LogClient } from '../log/log-client.ts';
@@ -21,6 +20,7 @@ import type { Views } from '../objects/views.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import { diskStats } from '../stats/tango-stats.ts';
 import type { DiskStore, Recovered } from '../store/disk-store.ts';
+import type { StoreLocation } from '../store/journal/caller-step.ts';
 import type {
   Backend,
   BackendClient,
@@ -126,7 +126,7 @@ class DiskBackend extends MemoryBackend {
   }
 
   async loadStandIn(): Promise<(on: ActorThread) => HostedActors> {
-    const { journalOn } = await import('../journal/journal.ts');
+    const { journalOn } = await import('../store/journal/journal.ts');
     return (on) => journalOn(on, this.#access().store, this.#store.takeOpened());
   }
 
@@ -180,7 +180,10 @@ export async function connectToDisk(
   // On the direct link, a thread that waits for the disk writes the file itself if the journal is idle.
   const ownStep =
     store !== undefined && link === 'direct'
-      ? (await import('../journal/caller-step.ts')).callerSteps(store, recovered !== undefined)
+      ? (await import('../store/journal/caller-step.ts')).callerSteps(
+          store,
+          recovered !== undefined,
+        )
       : undefined;
   return new DiskBackendClient(memory, { waitsForDisk, ownStep }, recovered);
 }

@@ -1,7 +1,7 @@
 /**
  * The backend of a log in a directory that several processes share. Each thread appends to the store's file
  * itself, under a lock of the operating system, and applies what other processes have written to shared
- * memory. The code is in runtime/processes/, which is loaded on demand.
+ * memory. The code is in runtime/store/processes/, which is loaded on demand.
  */
 
 import type { HostedActors } from '../../actors/actor-thread.ts';
@@ -15,13 +15,13 @@ import type { ActorThread } from '../log/log-client.ts';
 import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Views } from '../objects/views.ts';
 import type { OpenOptions } from '../options/open-options.ts';
-import type { SharedFileClient } from '../processes/shared-file-client.ts';
-import type { SharedStore } from '../processes/shared-store.ts';
-import type { SharedStoreLocation, StoreAccess } from '../processes/store-access.ts';
 import type { Recovered } from '../store/disk-store.ts';
 import { isFull } from '../store/files/file-system.ts';
 import type { DirectoryLock } from '../store/locks/directory-lock.ts';
 import type { ProcessStats } from '../store/locks/process-files.ts';
+import type { SharedFileClient } from '../store/processes/shared-file-client.ts';
+import type { SharedStore } from '../store/processes/shared-store.ts';
+import type { SharedStoreLocation, StoreAccess } from '../store/processes/store-access.ts';
 import type { Backend, BackendClient, BackendStats, SharedBackend } from './backend.ts';
 import {
   cancelFlushBeforeExit,
@@ -34,7 +34,7 @@ import { MemoryBackend } from './memory-backend.ts';
 
 /** Returns the backend for the store in the directory. Creates the directory if necessary. */
 export async function openSharedDisk(directory: string, given: OpenOptions): Promise<Backend> {
-  const { SharedStore } = await import('../processes/shared-store.ts');
+  const { SharedStore } = await import('../store/processes/shared-store.ts');
   const store = await SharedStore.open(directory, given);
   return closeOnError(store, () => new SharedDiskBackend(store, store.optionsFor(given)));
 }
@@ -67,7 +67,7 @@ class SharedDiskBackend extends MemoryBackend {
   }
 
   override async connect(): Promise<BackendClient> {
-    const { openStoreAccess } = await import('../processes/store-access.ts');
+    const { openStoreAccess } = await import('../store/processes/store-access.ts');
     this.#access = await openStoreAccess(this.#location);
     const waitsForDisk = this.options.durability === 'commit';
     return clientWith(this.#access, this.memory, waitsForDisk, this.#recovered);
@@ -75,7 +75,7 @@ class SharedDiskBackend extends MemoryBackend {
 
   /** The stand-in borrows the owner's files. It cannot grow the store, which writers then do themselves. */
   async loadStandIn(): Promise<(on: ActorThread) => HostedActors> {
-    const { maintainerWith } = await import('../processes/file-maintainer.ts');
+    const { maintainerWith } = await import('../store/processes/file-maintainer.ts');
     assert(this.#access !== undefined, 'connect() must be called first');
     return maintainerWith({ ...this.#access, descriptors: [], close: async () => {} });
   }
@@ -137,7 +137,7 @@ export async function connectToSharedDisk(
   }: { readonly sharedStore?: SharedStoreLocation | undefined; readonly waitsForDisk?: boolean },
 ): Promise<BackendClient> {
   assert(sharedStore !== undefined, 'the handle must say where the store is');
-  const { openStoreAccess } = await import('../processes/store-access.ts');
+  const { openStoreAccess } = await import('../store/processes/store-access.ts');
   return clientWith(await openStoreAccess(sharedStore), memory, waitsForDisk);
 }
 
@@ -149,7 +149,7 @@ async function clientWith(
   recovered?: Recovered,
 ): Promise<BackendClient> {
   const [{ SharedFileClient }, { statsOf }] = await Promise.all([
-    import('../processes/shared-file-client.ts'),
+    import('../store/processes/shared-file-client.ts'),
     import('../store/locks/process-files.ts'),
   ]);
   const linkOptions: BackendClient['linkOptions'] = {

@@ -41,7 +41,7 @@ export interface AppendRequest {
 
 /**
  * A thread's access to a log that other processes share, of which this process's memory is a copy. See
- * runtime/cluster/gateway-calls.ts for etcd, and runtime/processes/shared-file-client.ts for a shared store.
+ * runtime/cluster/gateway-calls.ts for etcd, and runtime/store/processes/shared-file-client.ts for a shared store.
  */
 export interface Upstream {
   /** The additional calls that only a shared store supports. */
@@ -82,7 +82,7 @@ export const RESERVED_MS_MAX = 1000;
 export interface SharedStoreCalls extends FastAppender {
   /**
    * The number of reads that wait for this thread's earlier changes. Those changes then time out early if a
-   * process is frozen (runtime/processes/file-lock.ts).
+   * process is frozen (runtime/store/processes/file-lock.ts).
    */
   waitingReads: number;
   /** Like Upstream.sync(), but returns false instead of waiting. */

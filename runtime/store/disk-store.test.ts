@@ -11,7 +11,6 @@ import { Flight } from '../../shared-memory/flight.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { openFilesIn } from '../../shared-memory/testing/open-files.ts';
-import { journalOn } from '../journal/journal.ts';
 import { DEFAULT_TIMES } from '../log/client-options.ts';
 import { open } from '../open.ts';
 import { checkOpenOptions, type OpenOptions } from '../options/open-options.ts';
@@ -23,6 +22,7 @@ import { BatchWriter } from './format/batch-writer.ts';
 import { SegmentWriter } from './format/segment-writer.ts';
 import { openStore, type StoreFile } from './format/store-file.ts';
 import { StoreScanner } from './format/store-scanner.ts';
+import { journalOn } from './journal/journal.ts';
 
 const MIB = 1024 * 1024;
 const diskStore = suite('disk store');

@@ -5,7 +5,6 @@ import { NO_FAULTS } from '../../actors/simulation/faults.ts';
 import { Random } from '../../actors/simulation/random.ts';
 import { Simulation } from '../../actors/simulation/simulation.ts';
 import { TangoError } from '../../common/tango-error.ts';
-import { LogDisk } from '../journal/testing/simulation/log-disk.ts';
 import { Deadline } from '../log/deadline.ts';
 import { untilDurable } from '../log/durable-results.ts';
 import type { Position } from '../log/log-entry.ts';
@@ -15,6 +14,7 @@ import { buildSequencer } from '../recovery/sequencer-build.ts';
 import { SimulatedLog } from '../simulation/simulated-log.ts';
 import { replace } from '../simulation/simulated-memory.ts';
 import { STORE_NAME } from './files/file-system.ts';
+import { LogDisk } from './journal/testing/simulation/log-disk.ts';
 import { SimulatedDisk } from './testing/simulated-disk.ts';
 import { smallShape } from './testing/store-entries.ts';
 

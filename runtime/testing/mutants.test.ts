@@ -1,7 +1,7 @@
 /** Mutation tests of the log, its recovery and its file. A test must catch each broken rule. */
 import { suite } from 'uvu';
-import { JOURNAL_MUTANTS } from '../journal/testing/journal-mutants.ts';
-import { PROCESS_MUTANTS } from '../processes/testing/process-mutants.ts';
+import { JOURNAL_MUTANTS } from '../store/journal/testing/journal-mutants.ts';
+import { PROCESS_MUTANTS } from '../store/processes/testing/process-mutants.ts';
 import { HAND_OVER_MUTANTS } from './hand-over-mutants.ts';
 import { LOG_MUTANTS } from './log-mutants.ts';
 import { RECOVERY_MUTANTS } from './recovery-mutants.ts';
