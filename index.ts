@@ -71,9 +71,8 @@ export type {
   SetChange,
 } from './tango-objects/base/change-types.ts';
 export { TangoCounter } from './tango-objects/counter/tango-counter.ts';
-export type { Job } from './tango-objects/jobs/job.ts';
 export type { JobChange } from './tango-objects/jobs/job-change.ts';
-export type { JobLimit, JobOptions } from './tango-objects/jobs/job-options.ts';
+export type { JobLimit, JobOptions } from './tango-objects/jobs/state/job-options.ts';
 export type {
   JobDetails,
   JobInfo,
@@ -82,8 +81,9 @@ export type {
   JobStats,
   JobStatus,
   WorkOptions,
-} from './tango-objects/jobs/job-types.ts';
+} from './tango-objects/jobs/state/job-types.ts';
 export { TangoJobs } from './tango-objects/jobs/tango-jobs.ts';
+export type { Job } from './tango-objects/jobs/worker/job.ts';
 export { type LedgerEntriesOptions, TangoLedgers } from './tango-objects/ledgers/tango-ledgers.ts';
 export { TangoList } from './tango-objects/list/tango-list.ts';
 export type { LockHold, LockHolder } from './tango-objects/lock/lock-hold.ts';

@@ -23,14 +23,14 @@ import { createMembers, type PoolMembers, stopMembers } from '../shared-memory/p
 import { inRootContext } from '../shared-memory/real-time.ts';
 import { BUILT_IN_CLASSES } from './built-in-types.ts';
 import { TangoCounter } from './counter/tango-counter.ts';
+import { TangoJobs } from './jobs/tango-jobs.ts';
 import {
   prepareMigration,
   stopAtClose,
   stopBeforePools,
   stopPool,
   stopThreads,
-} from './jobs/job-shutdown.ts';
-import { TangoJobs } from './jobs/tango-jobs.ts';
+} from './jobs/worker/job-shutdown.ts';
 import { TangoLedgers } from './ledgers/tango-ledgers.ts';
 import { TangoList } from './list/tango-list.ts';
 import type { LockOptions, TangoLock } from './lock/tango-lock.ts';

@@ -18,14 +18,14 @@ import { BYTE_CLASSES, SHORT_ARRAY } from '../../runtime/objects/values/value-fo
 import { Absent, EARLIER } from '../../runtime/store/format/batch.ts';
 import { FORMAT } from '../../runtime/store/format/store-shape.ts';
 import { EntryKind } from '../../shared-memory/entry-layout.ts';
-import { ThreadFlag } from '../../tango-objects/jobs/job-operation.ts';
+import { ThreadFlag } from '../../tango-objects/jobs/state/job-operation.ts';
 import {
   COMMON_LENGTH,
   EXTRAS_LENGTH_MAX,
   JOB_LENGTH_MAX,
   QUEUE_LENGTH,
   TIMING_LENGTH_MAX,
-} from '../../tango-objects/jobs/job-state.ts';
+} from '../../tango-objects/jobs/state/job-state.ts';
 import { SAVED_LEDGER_LENGTH } from '../../tango-objects/ledgers/tango-ledgers.ts';
 import { RELEASED_FIELDS, SAVED_REQUEST_LENGTH } from '../../tango-objects/lock/lock-queues.ts';
 import { RANGE_FIELDS } from '../../tango-objects/map/map-operation.ts';

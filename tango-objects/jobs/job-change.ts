@@ -1,5 +1,5 @@
 /** The changes of a jobs object, as change feeds report them. */
-import { splitError } from './job-failure.ts';
+import { splitError } from './state/job-failure.ts';
 import {
   ABANDON,
   ADD,
@@ -33,8 +33,8 @@ import {
   TAKE,
   TAKE_ISOLATED,
   UNFLAG_THREADS,
-} from './job-operation.ts';
-import type { JobLimit } from './job-options.ts';
+} from './state/job-operation.ts';
+import type { JobLimit } from './state/job-options.ts';
 
 /**
  * A change to a jobs object, as `tango.changes()` reports it. An operation that reached the log is reported

@@ -22,11 +22,11 @@ import {
   timeOf,
   type ViewLines,
 } from '../export/class-lines.ts';
-import { isMisleadingZone } from './job-cron.ts';
-import { checkJob, checkKey, checkLimit, FIELD_NAMES, type JobLimit } from './job-options.ts';
-import { FAILED_MAX } from './job-table.ts';
-import { blankTerms, repeats } from './job-terms.ts';
-import type { SavedEntry, SavedJob, SavedQueue, SavedSpec } from './saved-jobs.ts';
+import { isMisleadingZone } from './state/job-cron.ts';
+import { checkJob, checkKey, checkLimit, FIELD_NAMES, type JobLimit } from './state/job-options.ts';
+import { FAILED_MAX } from './state/job-table.ts';
+import { blankTerms, repeats } from './state/job-terms.ts';
+import type { SavedEntry, SavedJob, SavedQueue, SavedSpec } from './state/saved-jobs.ts';
 import type { TangoJobs } from './tango-jobs.ts';
 
 /** The optional fields of a line that record the job's progress, as opposed to its options. */

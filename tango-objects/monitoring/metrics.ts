@@ -3,7 +3,7 @@ import { checkKeys } from '../../common/arguments.ts';
 import { typeNameOf } from '../../runtime/objects/base/object-type.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import type { TangoStats } from '../../runtime/stats/tango-stats.ts';
-import type { JobStats } from '../jobs/job-types.ts';
+import type { JobStats } from '../jobs/state/job-types.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
 import { checkLabels, familyText, type Sample } from './metrics-text.ts';
 import { elementsOf, readIfAvailable } from './object-info.ts';

@@ -11,7 +11,7 @@ import { type ObjectId, streamOf } from '../../runtime/objects/records/record.ts
 import { countChanges } from '../../runtime/stats/object-stats.ts';
 import type { Sizes, StateSizes } from '../../runtime/stats/state-sizes.ts';
 import { BUILT_IN_TYPES, type TypeDescriptor } from '../built-in-types.ts';
-import type { JobInfo, JobStats } from '../jobs/job-types.ts';
+import type { JobInfo, JobStats } from '../jobs/state/job-types.ts';
 import { TangoJobs } from '../jobs/tango-jobs.ts';
 import type { LockHolder } from '../lock/lock-hold.ts';
 import { LockTable } from '../lock/lock-table.ts';

@@ -1,15 +1,15 @@
 /** A JobTable that tests drive directly, in the role of the log and of one working thread. */
 import { firstSessionOf } from '../../../runtime/objects/sessions/own-session.ts';
 import { decodeValue, encodeValue } from '../../../runtime/objects/values/value-codec.ts';
-import { completeOperation } from '../job-endings.ts';
-import type { JobEntry } from '../job-entry.ts';
 import { jobLines } from '../job-lines.ts';
-import { type Operation, submitOperation, TAKE } from '../job-operation.ts';
-import { checkJob, type JobOptions } from '../job-options.ts';
-import { movingOperations } from '../job-rescheduler.ts';
-import { applyOperation } from '../job-rules.ts';
-import { JobTable } from '../job-table.ts';
-import { putJob, type SavedJob, savedJobs } from '../saved-jobs.ts';
+import type { JobEntry } from '../state/job-entry.ts';
+import { type Operation, submitOperation, TAKE } from '../state/job-operation.ts';
+import { checkJob, type JobOptions } from '../state/job-options.ts';
+import { applyOperation } from '../state/job-rules.ts';
+import { JobTable } from '../state/job-table.ts';
+import { putJob, type SavedJob, savedJobs } from '../state/saved-jobs.ts';
+import { completeOperation } from '../worker/job-endings.ts';
+import { movingOperations } from '../worker/job-rescheduler.ts';
 
 export const THREAD = 1;
 export const WORKER = firstSessionOf(THREAD);

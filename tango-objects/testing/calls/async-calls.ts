@@ -1,5 +1,5 @@
 /** A repeatable invocation of every public method that returns a promise. */
-import type { Job } from '../../jobs/job.ts';
+import type { Job } from '../../jobs/worker/job.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import { attach, type Tango } from '../../tango.ts';
 import type { TangoSnapshot } from '../../tango-snapshot.ts';

@@ -19,7 +19,7 @@ import { recordBytes, type Update } from '../../../runtime/objects/records/recor
 import { updateOf, updateWith } from '../../../runtime/objects/records/record-writer.ts';
 import { encodeKey } from '../../../runtime/objects/values/object-key.ts';
 import { TangoCounter } from '../../counter/tango-counter.ts';
-import * as job from '../../jobs/job-operation.ts';
+import * as job from '../../jobs/state/job-operation.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { TangoLedgers } from '../../ledgers/tango-ledgers.ts';
 import { TangoList } from '../../list/tango-list.ts';

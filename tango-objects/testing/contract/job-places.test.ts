@@ -5,8 +5,8 @@
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
-import type { Job } from '../../jobs/job.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
+import type { Job } from '../../jobs/worker/job.ts';
 import { attach } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import { feedOf } from '../support/readers.ts';

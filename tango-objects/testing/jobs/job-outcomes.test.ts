@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
-import type { Job } from '../../jobs/job.ts';
+import type { Job } from '../../jobs/worker/job.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 

@@ -7,8 +7,8 @@ import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { EXPIRED } from '../../export/class-lines.ts';
 import { classOfLine } from '../../export/classes.ts';
-import type { Job } from '../../jobs/job.ts';
-import { checkTimeZone } from '../../jobs/job-cron.ts';
+import { checkTimeZone } from '../../jobs/state/job-cron.ts';
+import type { Job } from '../../jobs/worker/job.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 

@@ -18,7 +18,7 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { classOfLine } from '../../export/classes.ts';
-import type { Job } from '../../jobs/job.ts';
+import type { Job } from '../../jobs/worker/job.ts';
 import type { Tango } from '../../tango.ts';
 import { LogLocations } from '../contract/places.ts';
 import { idlePolls } from '../support/call-counts.ts';

@@ -7,8 +7,8 @@ import * as assert from 'uvu/assert';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory, thrownBy } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
-import type { Job } from '../../jobs/job.ts';
 import type { TangoJobs } from '../../jobs/tango-jobs.ts';
+import type { Job } from '../../jobs/worker/job.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { countJobs, holdJob } from './job-peers.ts';
 

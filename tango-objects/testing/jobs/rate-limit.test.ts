@@ -3,12 +3,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
-import type { Job } from '../../jobs/job.ts';
-import { AttemptDeadline } from '../../jobs/job-deadline.ts';
-import type { MoveStart } from '../../jobs/job-operation.ts';
-import { moveStart } from '../../jobs/job-rules.ts';
-import { JobTable } from '../../jobs/job-table.ts';
-import type { JobsContext } from '../../jobs/jobs-context.ts';
+import type { MoveStart } from '../../jobs/state/job-operation.ts';
+import { moveStart } from '../../jobs/state/job-rules.ts';
+import { JobTable } from '../../jobs/state/job-table.ts';
 import {
   newQueueState,
   rateOpensAt,
@@ -17,9 +14,12 @@ import {
   withMovedStart,
   withoutStart,
   withStart,
-} from '../../jobs/queue-state.ts';
-import { StartPermit } from '../../jobs/start-permit.ts';
+} from '../../jobs/state/queue-state.ts';
 import type { TangoJobs } from '../../jobs/tango-jobs.ts';
+import type { Job } from '../../jobs/worker/job.ts';
+import { AttemptDeadline } from '../../jobs/worker/job-deadline.ts';
+import type { JobsContext } from '../../jobs/worker/jobs-context.ts';
+import { StartPermit } from '../../jobs/worker/start-permit.ts';
 import { atLocation, LOCATIONS, LogLocations } from '../contract/places.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';

@@ -1,9 +1,9 @@
 /** Mutants of the job queue's rules, each with the test that must catch it. */
 import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
-const TABLE = 'tango-objects/jobs/job-table';
-const RULES = 'tango-objects/jobs/job-rules';
-const RUNNING = 'tango-objects/jobs/running-jobs';
+const TABLE = 'tango-objects/jobs/state/job-table';
+const RULES = 'tango-objects/jobs/state/job-rules';
+const RUNNING = 'tango-objects/jobs/worker/running-jobs';
 const JOBS = 'tango-objects/testing/jobs/jobs';
 const OUTCOMES = 'tango-objects/testing/jobs/job-outcomes';
 const FAULTS = 'tango-objects/testing/jobs/jobs-faults';
@@ -61,20 +61,20 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a successor replaces the retry before the successor is due',
-    file: 'tango-objects/jobs/job-schedule',
+    file: 'tango-objects/jobs/state/job-schedule',
     edits: [['!bothRepeat && next.dueAt > now', 'false']],
     seenBy: [RULES, 'a successor retains its due time, and the job is retried, after'],
   },
   {
     what: 'format 1 is replayed with the backoff of format 2',
-    file: 'tango-objects/jobs/format-1-rules',
+    file: 'tango-objects/jobs/state/format-1-rules',
     edits: [
       [
         'Math.min(doubled, BACKOFF_MS_MAX)',
         'Math.min(doubled, Math.max(backoffMs, BACKOFF_MS_MAX))',
       ],
     ],
-    seenBy: ['tango-objects/jobs/released-formats', 'format 1 replays to'],
+    seenBy: ['tango-objects/jobs/state/released-formats', 'format 1 replays to'],
   },
   {
     what: 'a dead thread retains its jobs',
@@ -84,7 +84,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a transaction commits although its job was lost',
-    file: 'tango-objects/jobs/job',
+    file: 'tango-objects/jobs/worker/job',
     edits: [
       ['if (!this.#control.endSync(ending))', 'if (!this.#control.endSync(ending) && false)'],
     ],
@@ -92,13 +92,13 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a function that blocks beyond its timeout can still finish its job',
-    file: 'tango-objects/jobs/job-attempt',
+    file: 'tango-objects/jobs/worker/job-attempt',
     edits: [[' && this.#deadline?.hasPassed !== true', '']],
     seenBy: [OUTCOMES, 'blocks its thread beyond the timeout'],
   },
   {
     what: 'a postponed attempt can finish the next attempt of its thread',
-    file: 'tango-objects/jobs/job-attempt',
+    file: 'tango-objects/jobs/worker/job-attempt',
     edits: [["'finished' : 'ended'", "'finished' : 'running'"]],
     seenBy: [OUTCOMES, 'the postponed attempt cannot end'],
   },
@@ -116,7 +116,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a handler starts after the time at which it counts',
-    file: 'tango-objects/jobs/start-permit',
+    file: 'tango-objects/jobs/worker/start-permit',
     edits: [[' && now() < this.#countedAt', '']],
     seenBy: [RATE, 'a permit is renewed until'],
   },
@@ -128,13 +128,13 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     what: "closing the owner leaves other threads' jobs running",
-    file: 'tango-objects/jobs/job-shutdown',
+    file: 'tango-objects/jobs/worker/job-shutdown',
     edits: [['void stopThreads(views, others);', ';']],
     seenBy: [SHUTDOWN, 'waiting and blocked threads, on disk'],
   },
   {
     what: 'a close right after a crash refunds the crashed attempt',
-    file: 'tango-objects/jobs/thread-slots',
+    file: 'tango-objects/jobs/worker/thread-slots',
     edits: [['owner.flagCrashed();', ';']],
     seenBy: [SHUTDOWN, 'follows a crash'],
   },

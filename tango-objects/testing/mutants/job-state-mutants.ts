@@ -1,21 +1,21 @@
 /** Mutants of the rules for groups, limits and cron schedules, each with the test that must catch it. */
 import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
-const TABLE = 'tango-objects/jobs/job-table';
-const CRON = 'tango-objects/jobs/job-cron';
-const SCHEDULE = 'tango-objects/jobs/job-schedule';
-const TIMING = 'tango-objects/jobs/job-timing';
+const TABLE = 'tango-objects/jobs/state/job-table';
+const CRON = 'tango-objects/jobs/state/job-cron';
+const SCHEDULE = 'tango-objects/jobs/state/job-schedule';
+const TIMING = 'tango-objects/jobs/state/job-timing';
 
 export const JOB_STATE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a retry does not hold its group back',
-    file: 'tango-objects/jobs/waiting-jobs',
+    file: 'tango-objects/jobs/state/waiting-jobs',
     edits: [[' && !hasBegun(job) &&', ' &&']],
     seenBy: [TABLE, 'holds its group back only during a run'],
   },
   {
     what: 'a rate limit is forgotten at a checkpoint',
-    file: 'tango-objects/jobs/job-state',
+    file: 'tango-objects/jobs/state/job-state',
     edits: [['const starts = recentStarts(queue);', 'const starts = [];']],
     seenBy: [TABLE, 'survive a checkpoint and an import'],
   },
@@ -51,13 +51,13 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'format 2 is replayed with the rules of format 3',
-    file: 'tango-objects/jobs/job-rules',
+    file: 'tango-objects/jobs/state/job-rules',
     edits: [['operation === stored', 'true']],
-    seenBy: ['tango-objects/jobs/released-formats', 'does not exempt a job'],
+    seenBy: ['tango-objects/jobs/state/released-formats', 'does not exempt a job'],
   },
   {
     what: 'a job runs twice in the repeated hour',
-    file: 'tango-objects/jobs/job-cron',
+    file: 'tango-objects/jobs/state/job-cron',
     edits: [['change + Math.max(0, -shift)', 'change']],
     seenBy: [CRON, 'once a day in Europe/Berlin around 2024-10'],
   },
