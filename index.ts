@@ -70,6 +70,13 @@ export type {
   RegisterChange,
   SetChange,
 } from './tango-objects/base/change-types.ts';
+export type {
+  IndexRangeOptions,
+  IndexValueOptions,
+  KeyIterator,
+  RangeIterator,
+  RangeOptions,
+} from './tango-objects/collections/key-range.ts';
 export { TangoCounter } from './tango-objects/counter/tango-counter.ts';
 export type { JobChange } from './tango-objects/jobs/job-change.ts';
 export type { JobLimit, JobOptions } from './tango-objects/jobs/state/job-options.ts';
@@ -97,13 +104,6 @@ export type {
   IndexFunction,
   IndexOptions,
 } from './tango-objects/map/index-definition.ts';
-export type {
-  IndexRangeOptions,
-  IndexValueOptions,
-  KeyIterator,
-  RangeIterator,
-  RangeOptions,
-} from './tango-objects/map/key-range.ts';
 export type {
   ExpiryOptions,
   IndexName,

@@ -2,7 +2,7 @@
  * The forms in which change feeds report the operations of maps, sets, registers, lists, queues and
  * ledgers. Use them as in `tango.changes<MapChange<string, User>>()`.
  */
-import type { RangeOptions } from '../map/key-range.ts';
+import type { RangeOptions } from '../collections/key-range.ts';
 
 /**
  * An operation on a map, in the form that {@link Tango.changes} reports:

@@ -7,7 +7,7 @@
  * closed: an abandoned cursor only causes one copy of each slab that is modified later.
  * docs/internals/life-cycles.md promises that frozen views copy only what changes.
  */
-import { type Cursor, NEVER } from '../map/versioned-entries.ts';
+import { type Cursor, NEVER } from './versioned-entries.ts';
 
 const SLAB_BITS = 9;
 const SLAB_SIZE = 2 ** SLAB_BITS;

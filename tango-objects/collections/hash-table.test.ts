@@ -2,8 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
-import { mapCursor } from '../map/versioned-entries.ts';
 import { HashTable, shardOf } from './hash-table.ts';
+import { mapCursor } from './versioned-entries.ts';
 
 const tables = suite('hash table');
 const KEYS_EVER = IS_LONG ? 2_000_000 : 200_000;

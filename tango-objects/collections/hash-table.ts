@@ -1,7 +1,7 @@
 /** An insertion-ordered hash table that grows without long pauses. */
 
-import { type Cursor, NEVER } from '../map/versioned-entries.ts';
 import { EntrySlabs, TOMBSTONE } from './entry-slabs.ts';
+import { type Cursor, NEVER } from './versioned-entries.ts';
 
 /**
  * The most keys to store in one native Map. V8 rehashes a growing Map in a single pause, which takes about

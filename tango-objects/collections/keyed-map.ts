@@ -4,9 +4,9 @@
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { decodeKey, encodeKey } from '../../runtime/objects/values/object-key.ts';
-import type { Cursor, VersionedEntries } from '../map/versioned-entries.ts';
 import { GrowingMap } from './growing-map.ts';
 import { HashTable, MAP_MAX } from './hash-table.ts';
+import type { Cursor, VersionedEntries } from './versioned-entries.ts';
 
 /** A primitive that is equal for equal keys: the key itself, or its encoding prefixed with ENCODED_PREFIX. */
 export type KeyId = unknown;

@@ -4,9 +4,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeKey } from '../../runtime/objects/values/object-key.ts';
 import { codeOf } from '../../shared-memory/testing/fixtures.ts';
-import { mapCursor } from '../map/versioned-entries.ts';
 import { canonicalKey, compareKeys, normalizeKey } from './key-order.ts';
 import { SortedEntries } from './sorted-entries.ts';
+import { mapCursor } from './versioned-entries.ts';
 
 const sorted = suite('sorted entries');
 

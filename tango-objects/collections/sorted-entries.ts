@@ -4,12 +4,12 @@
  * VersionedEntries in map/versioned-entries.ts documents the methods that this class shares with KeyedMap.
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
-import { FULL_RANGE, type KeyRange } from '../map/key-range.ts';
-import { RangeCursor } from '../map/range-cursor.ts';
-import type { RankedEntries } from '../map/ranked-cursor.ts';
-import { NEVER, type VersionedEntries } from '../map/versioned-entries.ts';
 import { compareKeys } from './key-order.ts';
+import { FULL_RANGE, type KeyRange } from './key-range.ts';
+import { RangeCursor } from './range-cursor.ts';
+import type { RankedEntries } from './ranked-cursor.ts';
 import { SortedNode } from './sorted-node.ts';
+import { NEVER, type VersionedEntries } from './versioned-entries.ts';
 
 /** The default maximum number of rows in a node. The limit keeps changes O(log n): docs/guides/objects.md. */
 const WIDTH = 48;

@@ -9,7 +9,7 @@
  *
  * The key of a branch's first row is not maintained, and searches ignore it.
  */
-import { BEFORE_ALL_DEADLINES, NEVER } from '../map/versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES, NEVER } from './versioned-entries.ts';
 
 export class SortedNode<K> {
   /** Identifies the tree that may modify the node in place. */

@@ -36,7 +36,7 @@ import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { checkNoRange } from '../base/unsupported-range.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
-import { mapCursor } from '../map/versioned-entries.ts';
+import { mapCursor } from '../collections/versioned-entries.ts';
 
 /** Operation codes, as stored in the log. */
 const CREATE = 0;

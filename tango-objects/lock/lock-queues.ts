@@ -16,7 +16,7 @@ import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
-import { BEFORE_ALL_DEADLINES, type Cursor, mapCursor } from '../map/versioned-entries.ts';
+import { BEFORE_ALL_DEADLINES, type Cursor, mapCursor } from '../collections/versioned-entries.ts';
 
 /** A request for a lock. */
 export interface Request {

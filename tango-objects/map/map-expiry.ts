@@ -10,14 +10,14 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import type { ObjectTime, Sweepable } from '../../runtime/objects/base/object-time.ts';
 import { roundTrip } from '../base/same-value.ts';
 import { type KeyId, keyIdOf } from '../collections/keyed-map.ts';
-import { EXPIRE, type Operation } from './map-operation.ts';
-import type { QueryCursor } from './ranked-cursor.ts';
+import type { QueryCursor } from '../collections/ranked-cursor.ts';
 import {
   BEFORE_ALL_DEADLINES,
   type Cursor,
   NEVER,
   type VersionedEntries,
-} from './versioned-entries.ts';
+} from '../collections/versioned-entries.ts';
+import { EXPIRE, type Operation } from './map-operation.ts';
 
 /** Limits for one background transaction (a "slice"), which docs/guides/expiry.md promises to be small. */
 const SLICE_KEYS_MAX = 128;

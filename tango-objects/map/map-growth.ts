@@ -8,6 +8,7 @@ import {
   TYPICAL_POSITION,
 } from '../../runtime/objects/base/state-growth.ts';
 import { contentOf } from '../base/stored-value.ts';
+import { NEVER, type VersionedEntries } from '../collections/versioned-entries.ts';
 import {
   CLEAR,
   CLEAR_RANGE,
@@ -23,7 +24,6 @@ import {
   type StoredValue,
   TOUCH,
 } from './map-operation.ts';
-import { NEVER, type VersionedEntries } from './versioned-entries.ts';
 
 /**
  * Size estimates that depend on where a map stores its values. `stored` is what the view stores for the key.

@@ -4,8 +4,8 @@ import { invalid } from '../../common/arguments.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import type { MapChange } from '../base/change-types.ts';
-import type { KeyRange } from './key-range.ts';
-import { BEFORE_ALL_DEADLINES, NEVER } from './versioned-entries.ts';
+import type { KeyRange } from '../collections/key-range.ts';
+import { BEFORE_ALL_DEADLINES, NEVER } from '../collections/versioned-entries.ts';
 
 /** Operation codes, as stored in the log. The `_UNTIL` variants carry a deadline. */
 export const SET = 0;

@@ -3,9 +3,9 @@
  * the entries that have changed since. RankedCursor documents the methods.
  */
 import { countWhile } from '../../common/binary-search.ts';
+import type { QueryCursor, RankedCursor, RowShape } from '../collections/ranked-cursor.ts';
+import { BEFORE_ALL_DEADLINES } from '../collections/versioned-entries.ts';
 import type { IndexRow } from './index-values.ts';
-import type { QueryCursor, RankedCursor, RowShape } from './ranked-cursor.ts';
-import { BEFORE_ALL_DEADLINES } from './versioned-entries.ts';
 
 /** One of the two sorted sequences. Its `key` is a row of the index, and its `value` is the stored value. */
 type RowCursor<K> = RankedCursor<IndexRow<K>, unknown>;

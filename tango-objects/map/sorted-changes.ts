@@ -2,6 +2,9 @@
 import type { ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import type { IndexValueCache } from '../../shared-memory/index-value-cache.ts';
 import type { Text } from '../../shared-memory/text-memory.ts';
+import type { KeyRange } from '../collections/key-range.ts';
+import { RangeCursor } from '../collections/range-cursor.ts';
+import type { RowShape } from '../collections/ranked-cursor.ts';
 import { sortTextAfter, sortTextAfterPrefix, sortTextOf } from '../collections/sort-text.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
@@ -14,10 +17,7 @@ import {
   sortTextFor,
   UNSORTABLE,
 } from './index-values.ts';
-import type { KeyRange } from './key-range.ts';
 import type { KeyOrder } from './map-index.ts';
-import { RangeCursor } from './range-cursor.ts';
-import type { RowShape } from './ranked-cursor.ts';
 
 /** An index value: its row in the cache, or the value itself if it is not cached. */
 export type ValueRef = number | ObjectKey;

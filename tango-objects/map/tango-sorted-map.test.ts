@@ -2,8 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { codeOf } from '../../shared-memory/testing/fixtures.ts';
+import type { RangeOptions } from '../collections/key-range.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
-import type { RangeOptions } from './key-range.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 4 * MIB, attachMax: 8, link: 'direct' });

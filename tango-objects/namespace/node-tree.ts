@@ -4,7 +4,7 @@ import type { SessionId } from '../../runtime/objects/sessions/own-session.ts';
 import { encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
-import { mapCursor } from '../map/versioned-entries.ts';
+import { mapCursor } from '../collections/versioned-entries.ts';
 import { nameOf, parentOf, ROOT } from './node-path.ts';
 
 /** The ephemeralOwner of a node that belongs to no session. */

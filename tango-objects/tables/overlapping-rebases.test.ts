@@ -7,7 +7,7 @@ import type { Steps } from '../../runtime/objects/base/table-state.ts';
 import { until } from '../../shared-memory/testing/within.ts';
 import { contentOf } from '../base/stored-value.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
-import { mapCursor, NEVER } from '../map/versioned-entries.ts';
+import { mapCursor, NEVER } from '../collections/versioned-entries.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
 import { OpenedLogs, viewsOf } from '../testing/support/opened-logs.ts';
 import type { ViewEntries } from './table-access.ts';

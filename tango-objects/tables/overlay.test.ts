@@ -9,12 +9,17 @@ import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
 import { contentOf, toStored } from '../base/stored-value.ts';
 import { compareKeys } from '../collections/key-order.ts';
+import type { KeyRange } from '../collections/key-range.ts';
 import { KeyedMap, keyIdOf } from '../collections/keyed-map.ts';
+import { isRanked, type RankedEntries } from '../collections/ranked-cursor.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
-import type { KeyRange } from '../map/key-range.ts';
+import {
+  type Cursor,
+  mapCursor,
+  NEVER,
+  type VersionedEntries,
+} from '../collections/versioned-entries.ts';
 import { nextDeadline } from '../map/map-growth.ts';
-import { isRanked, type RankedEntries } from '../map/ranked-cursor.ts';
-import { type Cursor, mapCursor, NEVER, type VersionedEntries } from '../map/versioned-entries.ts';
 import type { IndexBuilder, ViewEntries } from './table-access.ts';
 import { EntryTableHooks } from './table-hooks.ts';
 import { TABLE_BYTES_MAX } from './table-layout.ts';

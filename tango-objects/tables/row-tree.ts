@@ -6,7 +6,7 @@
  *
  * Snapshots and rollbacks are O(1). Counting live entries and deleting a range of entries are O(log n).
  */
-import { NEVER } from '../map/versioned-entries.ts';
+import { NEVER } from '../collections/versioned-entries.ts';
 import type { EntryTable } from './entry-table.ts';
 import { PackedRow, RowPage } from './packed-rows.ts';
 import { DELETED, type Row } from './table-access.ts';

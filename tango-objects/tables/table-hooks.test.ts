@@ -6,7 +6,7 @@ import { withoutSharing } from '../../runtime/objects/base/index-memory.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { contentOf, forReader, toStored } from '../base/stored-value.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
-import { mapCursor, NEVER } from '../map/versioned-entries.ts';
+import { mapCursor, NEVER } from '../collections/versioned-entries.ts';
 import { EntryTable } from './entry-table.ts';
 import { HOT_BYTES_MAX } from './overlay.ts';
 import type { ViewEntries } from './table-access.ts';

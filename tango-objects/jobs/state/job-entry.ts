@@ -16,7 +16,7 @@
 import type { SessionId } from '../../../runtime/objects/sessions/own-session.ts';
 import type { Stored } from '../../base/stored-value.ts';
 import { SortedEntries } from '../../collections/sorted-entries.ts';
-import { mapCursor } from '../../map/versioned-entries.ts';
+import { mapCursor } from '../../collections/versioned-entries.ts';
 import { isSameTerms, type JobTerms, termsKey } from './job-terms.ts';
 
 /**

@@ -9,7 +9,7 @@ import { nestable, type Undo } from '../../../runtime/objects/base/undo-scopes.t
 import { incarnationOf, type SessionId } from '../../../runtime/objects/sessions/own-session.ts';
 import { isSameProcess } from '../../../shared-memory/process-table.ts';
 import { SortedEntries } from '../../collections/sorted-entries.ts';
-import { mapCursor } from '../../map/versioned-entries.ts';
+import { mapCursor } from '../../collections/versioned-entries.ts';
 import {
   isUnscheduled,
   JobEntries,

@@ -1,7 +1,8 @@
 /** A cursor over a range of a sorted tree. */
-import type { SortedNode } from '../collections/sorted-node.ts';
+
 import type { KeyRange } from './key-range.ts';
 import { RankedCursor, type RowShape } from './ranked-cursor.ts';
+import type { SortedNode } from './sorted-node.ts';
 
 /** The tree must not change while the cursor is in use. */
 export class RangeCursor<K, V> extends RankedCursor<K, V> {

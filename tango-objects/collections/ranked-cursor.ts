@@ -3,7 +3,7 @@
  * sorted order, so counting, skipping and seeking are O(log n). Skipping also visits each skipped entry that
  * is due.
  */
-import { compareKeys } from '../collections/key-order.ts';
+import { compareKeys } from './key-order.ts';
 import { isAbove, isBelow, type KeyRange } from './key-range.ts';
 import type { Cursor, VersionedEntries } from './versioned-entries.ts';
 

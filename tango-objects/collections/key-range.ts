@@ -2,7 +2,7 @@
 import { types } from 'node:util';
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 import { isPlain, optionNamesOf } from '../../common/ignored-arguments.ts';
-import { compareKeys, normalizeIndexValue, normalizeKey } from '../collections/key-order.ts';
+import { compareKeys, normalizeIndexValue, normalizeKey } from './key-order.ts';
 
 /**
  * Selects a range of a sorted map's keys for `range`, `count` and `clear`. A bound need not exist as a key.

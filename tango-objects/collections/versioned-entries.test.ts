@@ -5,10 +5,10 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
-import { compareKeys } from '../collections/key-order.ts';
-import { KeyedMap } from '../collections/keyed-map.ts';
-import { SortedEntries } from '../collections/sorted-entries.ts';
+import { compareKeys } from './key-order.ts';
+import { KeyedMap } from './keyed-map.ts';
 import { RangeCursor } from './range-cursor.ts';
+import { SortedEntries } from './sorted-entries.ts';
 import { type Cursor, NEVER, type VersionedEntries } from './versioned-entries.ts';
 
 const versioned = suite('versioned entries');
