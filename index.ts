@@ -78,6 +78,11 @@ export type {
   RangeOptions,
 } from './tango-objects/collections/key-range.ts';
 export { TangoCounter } from './tango-objects/counter/tango-counter.ts';
+export type {
+  IndexDefinition,
+  IndexFunction,
+  IndexOptions,
+} from './tango-objects/indexes/index-definition.ts';
 export type { JobChange } from './tango-objects/jobs/job-change.ts';
 export type { JobLimit, JobOptions } from './tango-objects/jobs/state/job-options.ts';
 export type {
@@ -99,11 +104,6 @@ export {
   type LockOptions,
   TangoLock,
 } from './tango-objects/lock/tango-lock.ts';
-export type {
-  IndexDefinition,
-  IndexFunction,
-  IndexOptions,
-} from './tango-objects/map/index-definition.ts';
 export type {
   ExpiryOptions,
   IndexName,

@@ -15,7 +15,10 @@ import {
   statsOf,
 } from '../../runtime/store/locks/process-files.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
-import { type StoredIndexInfo, storedIndexesOf } from '../../tango-objects/map/stored-indexes.ts';
+import {
+  type StoredIndexInfo,
+  storedIndexesOf,
+} from '../../tango-objects/indexes/stored-indexes.ts';
 import { isHidden } from '../../tango-objects/monitoring/object-info.ts';
 import { TangoRegister } from '../../tango-objects/register/tango-register.ts';
 import { progressOf, type UpgradeProgress } from '../../tango-objects/upgrades/upgrade.ts';

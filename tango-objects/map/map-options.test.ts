@@ -4,8 +4,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
+import { KeyIndexes } from '../indexes/key-indexes.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
-import { KeyIndexes } from './key-indexes.ts';
 import type { MapOptions } from './map-options.ts';
 
 const MIB = 1024 * 1024;

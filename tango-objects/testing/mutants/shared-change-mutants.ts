@@ -4,14 +4,14 @@ import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts'
 const CACHE = 'shared-memory/index-value-cache';
 const ROWS = 'shared-memory/shared-rows';
 const PACKER = 'tango-objects/tables/packed-rows';
-const INDEX = 'tango-objects/map/overlay-index';
-const INDEXES = 'tango-objects/map/overlay-indexes';
-const ENTRIES = 'tango-objects/map/changed-entries';
-const KEY_INDEXES = 'tango-objects/map/key-indexes';
+const INDEX = 'tango-objects/indexes/overlay-index';
+const INDEXES = 'tango-objects/indexes/overlay-indexes';
+const ENTRIES = 'tango-objects/indexes/changed-entries';
+const KEY_INDEXES = 'tango-objects/indexes/key-indexes';
 
 const INTERLEAVINGS = 'shared-memory/testing/interleavings/change-caches.interleavings';
-const SHARED = 'tango-objects/map/shared-changes';
-const BACKLOG = 'tango-objects/map/index-backlog';
+const SHARED = 'tango-objects/indexes/shared-changes';
+const BACKLOG = 'tango-objects/indexes/index-backlog';
 
 export const SHARED_CHANGE_MUTANTS: readonly Mutant[] = [
   {

@@ -1,18 +1,18 @@
 /** Mutants of the rules for stored indexes, each with the test that must catch it. */
 import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
-const STORED = 'tango-objects/map/stored-indexes';
+const STORED = 'tango-objects/indexes/stored-indexes';
 
 export const STORED_INDEX_MUTANTS: readonly Mutant[] = [
   {
     what: 'a stored index of another version is used',
-    file: 'tango-objects/map/key-indexes',
+    file: 'tango-objects/indexes/key-indexes',
     edits: [[' && one.version === version', '']],
     seenBy: [STORED, 'another version'],
   },
   {
     what: 'a stored index is used although its sample differs',
-    file: 'tango-objects/map/index-sample',
+    file: 'tango-objects/indexes/index-sample',
     edits: [['storedRows(rows, entry)) !== 0', 'expected) !== 0']],
     seenBy: [STORED, 'without its version'],
   },
@@ -42,7 +42,7 @@ export const STORED_INDEX_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a stale stored index is rebuilt from its own rows',
-    file: 'tango-objects/map/key-indexes',
+    file: 'tango-objects/indexes/key-indexes',
     edits: [['this.#staleCount <', 'Infinity <']],
     seenBy: [STORED, 'only a later sample'],
   },

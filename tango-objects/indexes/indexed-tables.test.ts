@@ -5,6 +5,9 @@ import * as assert from 'uvu/assert';
 import { Random } from '../../actors/simulation/random.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
+import type { MapOptions, ValueCodec } from '../map/map-options.ts';
+import type { TangoMap } from '../map/tango-map.ts';
+import { TangoSortedMap } from '../map/tango-sorted-map.ts';
 import type { ViewEntries } from '../tables/table-access.ts';
 import type { Tango } from '../tango.ts';
 import { atLocation, LogLocations } from '../testing/contract/places.ts';
@@ -15,9 +18,6 @@ import {
   randomQuery,
 } from '../testing/support/index-queries.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
-import type { MapOptions, ValueCodec } from './map-options.ts';
-import type { TangoMap } from './tango-map.ts';
-import { TangoSortedMap } from './tango-sorted-map.ts';
 
 const MIB = 1024 * 1024;
 const logs = new OpenedLogs({ logBytes: 8 * MIB, attachMax: 16, link: 'direct' });

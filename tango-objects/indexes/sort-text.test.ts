@@ -2,8 +2,8 @@ import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeKey } from '../../runtime/objects/values/object-key.ts';
-import { compareKeys } from './key-order.ts';
-import { isAbove } from './key-range.ts';
+import { compareKeys } from '../collections/key-order.ts';
+import { isAbove } from '../collections/key-range.ts';
 import { sortTextAfter, sortTextAfterPrefix, sortTextOf } from './sort-text.ts';
 
 const test = suite('sort text');

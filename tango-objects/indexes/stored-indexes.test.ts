@@ -8,6 +8,7 @@ import { Random } from '../../actors/simulation/random.ts';
 import { amount, SEED } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { until } from '../../shared-memory/testing/within.ts';
+import type { TangoMap } from '../map/tango-map.ts';
 import { attach, type Tango } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
 import {
@@ -20,7 +21,6 @@ import { viewsOf } from '../testing/support/opened-logs.ts';
 import { filled, indexed, isBuilt, KEYS, withStore } from '../testing/support/stored-index.ts';
 import { warningsOf } from '../testing/support/warnings.ts';
 import type { IndexDefinition } from './index-definition.ts';
-import type { TangoMap } from './tango-map.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 

@@ -17,10 +17,10 @@ import {
 import { decodeValue, encodeToRange } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { compareKeys } from '../collections/key-order.ts';
-import { NumberList } from '../collections/number-list.ts';
 import { BEFORE_ALL_DEADLINES, NEVER } from '../collections/versioned-entries.ts';
 import type { NumberedEntries } from '../tables/table-access.ts';
 import { copyBytes } from '../tables/table-layout.ts';
+import { NumberList } from './number-list.ts';
 
 /** Increment it whenever the bytes or the order of the rows change. Stored indexes are then rebuilt. */
 export const ROWS_LAYOUT = 1;

@@ -7,7 +7,6 @@
  */
 import { GrowingMap } from '../collections/growing-map.ts';
 import { type KeyId, keyIdOf } from '../collections/keyed-map.ts';
-import { NumberList } from '../collections/number-list.ts';
 import { BEFORE_ALL_DEADLINES } from '../collections/versioned-entries.ts';
 import {
   DELETED,
@@ -16,6 +15,7 @@ import {
   type ViewEntries,
 } from '../tables/table-access.ts';
 import type { OrderedKey } from './index-values.ts';
+import { NumberList } from './number-list.ts';
 
 /** Receives the steps that roll back speculative changes. Undefined outside speculation. */
 export type UndoSteps = (() => void)[] | undefined;

@@ -7,8 +7,8 @@ import {
   type ObjectKey,
 } from '../../runtime/objects/values/object-key.ts';
 import { normalizeIndexValue } from '../collections/key-order.ts';
-import { sortTextOf } from '../collections/sort-text.ts';
 import type { IndexDefinition } from './index-definition.ts';
+import { sortTextOf } from './sort-text.ts';
 
 /**
  * An entry's encoded values in one index, the index function's error, or undefined if the index omits the

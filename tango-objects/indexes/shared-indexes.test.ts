@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
 import { until, within } from '../../shared-memory/testing/within.ts';
+import type { TangoMap } from '../map/tango-map.ts';
 import { EntryTable } from '../tables/entry-table.ts';
 import type { Tango } from '../tango.ts';
 import { atLocation, LogLocations } from '../testing/contract/places.ts';
@@ -12,7 +13,6 @@ import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import { fill, type Item, KEYS, keysOf, openIndexed } from '../testing/support/rest-index.ts';
 import { entriesOf } from '../testing/support/view-entries.ts';
 import type { IndexDefinition } from './index-definition.ts';
-import type { TangoMap } from './tango-map.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 

@@ -17,6 +17,7 @@ import { END, LazyIterator } from '../collections/lazy-iterator.ts';
 import { isRanked } from '../collections/ranked-cursor.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import { NEVER, type VersionedEntries } from '../collections/versioned-entries.ts';
+import { ExpiryScan, type MapExpiry } from '../map/map-expiry.ts';
 import { EntryTable } from '../tables/entry-table.ts';
 import { overlayOn } from '../tables/overlay-rebase.ts';
 import { EntryTableHooks } from '../tables/table-hooks.ts';
@@ -28,7 +29,6 @@ import {
 } from '../testing/support/index-queries.ts';
 import type { IndexDefinition } from './index-definition.ts';
 import { KeyIndexes } from './key-indexes.ts';
-import { ExpiryScan, type MapExpiry } from './map-expiry.ts';
 
 const tableIndex = suite('table index');
 const RUNS = amount('RUNS', { short: 3, long: 18 });

@@ -5,14 +5,13 @@
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { type IndexValueCache, NOT_CACHED } from '../../shared-memory/index-value-cache.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
-import { HashedRows } from '../collections/hashed-rows.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import type { KeyRange } from '../collections/key-range.ts';
-import { NumberList } from '../collections/number-list.ts';
 import type { QueryCursor } from '../collections/ranked-cursor.ts';
 import { PackedRow } from '../tables/packed-rows.ts';
 import type { Row } from '../tables/table-access.ts';
 import type { ChangedEntries } from './changed-entries.ts';
+import { HashedRows } from './hashed-rows.ts';
 import {
   type IndexRow,
   type IndexValues,
@@ -23,6 +22,7 @@ import {
 import type { IndexProblem, IndexWarnings } from './index-warnings.ts';
 import type { KeyOrder } from './map-index.ts';
 import { MergedIndexCursor } from './merged-index-cursor.ts';
+import { NumberList } from './number-list.ts';
 import { SortedChanges, type ValueRef } from './sorted-changes.ts';
 import type { TableIndex } from './table-index.ts';
 import { TableIndexCursor } from './table-index-cursor.ts';

@@ -5,7 +5,6 @@ import type { Text } from '../../shared-memory/text-memory.ts';
 import type { KeyRange } from '../collections/key-range.ts';
 import { RangeCursor } from '../collections/range-cursor.ts';
 import type { RowShape } from '../collections/ranked-cursor.ts';
-import { sortTextAfter, sortTextAfterPrefix, sortTextOf } from '../collections/sort-text.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
 import type { ChangedRows, Row } from '../tables/table-access.ts';
@@ -18,6 +17,7 @@ import {
   UNSORTABLE,
 } from './index-values.ts';
 import type { KeyOrder } from './map-index.ts';
+import { sortTextAfter, sortTextAfterPrefix, sortTextOf } from './sort-text.ts';
 
 /** An index value: its row in the cache, or the value itself if it is not cached. */
 export type ValueRef = number | ObjectKey;

@@ -3,18 +3,18 @@ import * as assert from 'uvu/assert';
 import { withoutSharing } from '../../runtime/objects/base/index-memory.ts';
 import { type Steps, TABLE_HOOKS } from '../../runtime/objects/base/table-state.ts';
 import { until } from '../../shared-memory/testing/within.ts';
-import { HashedRows } from '../collections/hashed-rows.ts';
+import type { TangoSortedMap } from '../map/tango-sorted-map.ts';
 import { DELETED } from '../tables/table-access.ts';
 import type { Tango } from '../tango.ts';
 import { countCalls } from '../testing/support/call-counts.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
 import { entriesOf } from '../testing/support/view-entries.ts';
 import { ChangedEntries } from './changed-entries.ts';
+import { HashedRows } from './hashed-rows.ts';
 import { KeyIndexes } from './key-indexes.ts';
 import { LiveRanks } from './live-ranks.ts';
 import { STALE_ENTRIES_MAX } from './overlay-indexes.ts';
 import { SortedChanges } from './sorted-changes.ts';
-import type { TangoSortedMap } from './tango-sorted-map.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 

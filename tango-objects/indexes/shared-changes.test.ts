@@ -5,6 +5,7 @@ import * as assert from 'uvu/assert';
 import { OwnTables, TableRequest } from '../../actors/table-registry.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
+import type { TangoMap } from '../map/tango-map.ts';
 import type { PackedRow } from '../tables/packed-rows.ts';
 import type { Tango } from '../tango.ts';
 import { atLocation, LogLocations } from '../testing/contract/places.ts';
@@ -12,7 +13,6 @@ import { OpenedLogs, viewsOf } from '../testing/support/opened-logs.ts';
 import { fill, type Item, KEYS, keysOf, openIndexed } from '../testing/support/rest-index.ts';
 import { entriesOf } from '../testing/support/view-entries.ts';
 import { warningsOf } from '../testing/support/warnings.ts';
-import type { TangoMap } from './tango-map.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 

@@ -6,7 +6,7 @@ import type { ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { compareKeys } from '../collections/key-order.ts';
-import { NumberList } from '../collections/number-list.ts';
+import { NumberList } from './number-list.ts';
 import { type BuildSteps, groupBy, STEP_ROWS_MAX } from './table-index-rows.ts';
 
 /**
