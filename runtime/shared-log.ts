@@ -8,6 +8,7 @@ import { type EntriesContext, type EntriesOptions, readEntries } from './entries
 import { unlessAborted } from './log/abort.ts';
 import { checkPayload, checkPayloads, checkStreams } from './log/append-arguments.ts';
 import { AppendMany, withProgress } from './log/append-many.ts';
+import type { MailboxLink } from './log/client-host.ts';
 import { type Completion, Deferred } from './log/deferred.ts';
 import type { FeedIterable } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
@@ -18,7 +19,6 @@ import {
   type StreamId,
   toPublicEntry,
 } from './log/log-entry.ts';
-import type { MailboxLink } from './log/mailbox-link.ts';
 import type { OpenState } from './log/open-state.ts';
 import { type Procedure, unknownIfFailed } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwrittenError } from './log/read.ts';

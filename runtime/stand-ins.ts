@@ -13,9 +13,9 @@ import { JournalStat } from '../shared-memory/journal-stats.ts';
 import { NO_THREAD, type ThreadIndex } from '../shared-memory/thread-table.ts';
 import type { Backend, BackendThreadData } from './backends/backend.ts';
 import { loadActors } from './load-actors.ts';
+import type { OwnerStandIns } from './log/client-host.ts';
 import { isDiskFast } from './log/durable-results.ts';
 import type { ActorThread } from './log/log-client.ts';
-import type { OwnerStandIns } from './log/mailbox-link.ts';
 import type { LogThreadData } from './log-worker.ts';
 
 /** The housekeeper has nothing to do at first, so a log that is closed within this time never creates it. */

@@ -8,8 +8,8 @@ import type { MonitorConnection } from '../actors/watch.ts';
 import { invalid } from '../common/arguments.ts';
 import { TangoError } from '../common/tango-error.ts';
 import type { Backend, BackendClient, BackendHandle } from './backends/backend.ts';
+import type { MailboxLink } from './log/client-host.ts';
 import type { ClientTimes, LinkKind } from './log/client-options.ts';
-import type { MailboxLink } from './log/mailbox-link.ts';
 import type { LogThreadData } from './log-worker.ts';
 import type { OpenOptions } from './options/open-options.ts';
 

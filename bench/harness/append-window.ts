@@ -1,8 +1,8 @@
 /** Appends entries with a fixed number in flight: each completed append starts the next one. */
 import { TangoError } from '../../common/tango-error.ts';
+import type { MailboxLink } from '../../runtime/log/client-host.ts';
 import type { Completion } from '../../runtime/log/deferred.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
-import type { MailboxLink } from '../../runtime/log/mailbox-link.ts';
 import { pause } from '../../runtime/log/procedure.ts';
 import { decidedRunEnd } from '../../runtime/log/read.ts';
 import { trimPrefix } from '../../runtime/log/trims.ts';

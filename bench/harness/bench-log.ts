@@ -9,9 +9,9 @@
 import { LogMemory, nominalBytes } from '../../actors/log-memory.ts';
 import { Attachment } from '../../actors/registrar.ts';
 import { APPEND_SHARE } from '../../runtime/log/append-limit.ts';
+import { MailboxLink } from '../../runtime/log/client-host.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
-import { MailboxLink } from '../../runtime/log/mailbox-link.ts';
 import { trimPrefix } from '../../runtime/log/trims.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { repair } from '../../runtime/recovery/repair.ts';

@@ -3,10 +3,10 @@
 import type { RunningLoad } from '../define-workload.ts';
 import { processMs } from '../harness/service-gaps.ts';
 import type { Trial } from '../sweep/trial.ts';
-import type { ClientHost } from './client-host.ts';
 import type { LoadAnswer, LoadRequest } from './client-worker.ts';
 import { type Counts, sumByName } from './evidence.ts';
 import { emptyTotals } from './load-record.ts';
+import type { ClientHost } from './trial-client.ts';
 import type { TrialPlan } from './trial-plan.ts';
 
 /**

@@ -6,9 +6,9 @@ import type { Findings, Outcome, RunningLoad, WorkloadDefinition } from '../defi
 import { memoryFolder } from '../stores/memory-folder.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
 import { ClientGroup } from './client-group.ts';
-import { ClientHost } from './client-host.ts';
 import { difference, evidenceOf, statsOf, sumByName } from './evidence.ts';
 import { explain, inTime, Resources } from './module-calls.ts';
+import { ClientHost } from './trial-client.ts';
 import { TrialFolder } from './trial-log.ts';
 import type { TrialPlan } from './trial-plan.ts';
 import { resultOf } from './trial-result.ts';

@@ -4,9 +4,9 @@
  */
 import { type LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
+import type { MailboxLink } from '../log/client-host.ts';
 import { type ClientTimes, DEFAULT_TIMES } from '../log/client-options.ts';
 import type { LogClient } from '../log/log-client.ts';
-import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Procedure } from '../log/procedure.ts';
 import type { Views } from '../objects/views.ts';
 import { allocateLogBuffers } from '../options/log-allocation.ts';

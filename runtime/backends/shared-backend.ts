@@ -10,9 +10,9 @@ import { DISK_FAILED, DISK_FULL, STORE_REPLACED } from '../../actors/sequencer.t
 import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
+import type { MailboxLink } from '../log/client-host.ts';
 import { unflushedChangesError } from '../log/disk-error.ts';
 import type { ActorThread } from '../log/log-client.ts';
-import type { MailboxLink } from '../log/mailbox-link.ts';
 import type { Views } from '../objects/views.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import type { Recovered } from '../store/disk-store.ts';

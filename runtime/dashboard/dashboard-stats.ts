@@ -10,7 +10,7 @@ import { processOf } from '../../shared-memory/process-table.ts';
 import { unrefDelay } from '../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
-import type { MailboxLink } from '../log/mailbox-link.ts';
+import type { MailboxLink } from '../log/client-host.ts';
 import { isSealed } from '../recovery/repair.ts';
 import { difference, type TangoStats, type UnitStats, unitStats } from '../stats/tango-stats.ts';
 import type { ProcessStats } from '../store/locks/process-files.ts';

@@ -9,8 +9,8 @@ import { clearTimeout, setTimeout, type Timer, unrefDelay } from '../../shared-m
 import { actorStallDetector } from '../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import type { MailboxLink } from '../log/client-host.ts';
 import { hasActorThreads } from '../log/client-options.ts';
-import type { MailboxLink } from '../log/mailbox-link.ts';
 import { actorsAt } from './placement.ts';
 import { repair } from './repair.ts';
 

@@ -42,7 +42,7 @@ export const HAND_OVER_MUTANTS: readonly Mutant[] = [
   },
   {
     what: "'later' does not wait for the disk while the journal has a stand-in",
-    file: 'runtime/log/mailbox-link',
+    file: 'runtime/log/client-host',
     edits: [['this.prepareForLater() !== undefined', 'false']],
     seenBy: [THREADS, 'without threads'],
   },
