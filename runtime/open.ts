@@ -29,7 +29,7 @@ import { connectToEtcd, openEtcd } from './backends/etcd-backend.ts';
 import { MemoryBackend, MemoryBackendClient } from './backends/memory-backend.ts';
 import { connectToSharedDisk, openSharedDisk } from './backends/shared-backend.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
-import { MailboxLink } from './log/client-host.ts';
+import { ClientHost } from './log/client-host.ts';
 import type { LinkKind } from './log/client-options.ts';
 import { Deadline } from './log/deadline.ts';
 import type { LogClient } from './log/log-client.ts';
@@ -144,19 +144,19 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
     const backendClient = await backend.connect();
     cleanups.push(() => backendClient.close?.());
     const own = { memory, kind, flight, thread, incarnation, times, standIns };
-    const link = new MailboxLink({ ...own, ...backendClient.linkOptions, repair });
-    cleanups.push(() => link.leave());
-    supervision.begin(system, link);
-    link.client.startActors = () => void (system.isRequested(0) || system.startThreads());
-    link.client.startJournal = () => void link.prepareForLater();
-    link.client.ownTables = () => (system.isRequested(0) ? undefined : tables);
+    const host = new ClientHost({ ...own, ...backendClient.hostOptions, repair });
+    cleanups.push(() => host.leave());
+    supervision.begin(system, host);
+    host.client.startActors = () => void (system.isRequested(0) || system.startThreads());
+    host.client.startJournal = () => void host.prepareForLater();
+    host.client.ownTables = () => (system.isRequested(0) ? undefined : tables);
     await standIns?.load(forBackendThread);
-    if (!backend.startsEmpty) await link.run(continueLog(link.client));
+    if (!backend.startsEmpty) await host.run(continueLog(host.client));
     const shared = { buffers, link: kind, times, compactAt, watch, registrar: registrar.address };
     const tango = new Type({
       handle: { tangolog: 1, build: BUILD, ...shared, ...forAttachedThreads },
       memory,
-      link,
+      host,
       backendClient,
       system,
       owner: { backend, reopen: (next) => openAs(Type, next) },
@@ -171,7 +171,7 @@ async function startOwner<T extends Tango>(Type: ClassOf<T>, backend: Backend): 
         await backend.close();
       },
     });
-    await backend.start(link, tango);
+    await backend.start(host, tango);
     standIns?.begin();
     return tango;
   } catch (error) {
@@ -283,20 +283,20 @@ export async function attachAs<T extends Tango>(
     cleanups.push(() => backendClient.close?.());
     const flight = new Flight(memory.threads, thread);
     const own = { memory, kind, flight, thread, incarnation, times: handle.times };
-    const link = new MailboxLink({ ...own, ...backendClient.linkOptions, repair });
+    const host = new ClientHost({ ...own, ...backendClient.hostOptions, repair });
     const watched = new MonitorConnection(
       monitorLocation(memory, handle.watch),
       thread,
       incarnation,
     );
     cleanups.push(
-      () => link.leave(),
+      () => host.leave(),
       () => watched.leave(),
     );
     stopWaiting = () => watched.leave();
     // The monitor must know this thread BEFORE another thread may have to wait for it. Otherwise its exit in
     // the middle of a step would go unnoticed.
-    await link.keepAliveUntil(watched.connect().introduced);
+    await host.keepAliveUntil(watched.connect().introduced);
     // The actors must not depend on the owner's event loop either.
     while (memory.threads.hasStandIns() && !hasOwnerClosed)
       await new Promise<void>((resolve) => setTimeout(resolve, HAND_OVER_POLL_MS));
@@ -305,7 +305,7 @@ export async function attachAs<T extends Tango>(
       await attachment.leave();
       await backendClient.close?.();
     };
-    tango = new Type({ handle, memory, link, backendClient, watched, isOwnerGone, closeShared });
+    tango = new Type({ handle, memory, host, backendClient, watched, isOwnerGone, closeShared });
   } catch (error) {
     for (const cleanup of cleanups.reverse()) await cleanup();
     throw memoryError(error, 'lower entryBytesMax');

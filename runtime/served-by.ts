@@ -20,10 +20,10 @@ export type ServedBy = 'sequencer' | 'housekeeper' | 'journal' | 'gateway' | num
  * Returns the thread that hosts `what`, and the actor system that can stop the thread. Throws
  * ERR_UNSUPPORTED in any thread but the owner, and ERR_INVALID_ARGUMENT if no thread hosts `what`.
  */
-export function hostOf({ link, system }: TangoParts, what: ServedBy) {
+export function hostOf({ host, system }: TangoParts, what: ServedBy) {
   if (system === undefined) throw notOwnerError();
-  link.client.refreshProjection();
-  return { system, thread: hostThreadOf(link.client, what) };
+  host.client.refreshProjection();
+  return { system, thread: hostThreadOf(host.client, what) };
 }
 
 export function notOwnerError(): TangoError {

@@ -8,7 +8,7 @@ import { type EntriesContext, type EntriesOptions, readEntries } from './entries
 import { unlessAborted } from './log/abort.ts';
 import { checkPayload, checkPayloads, checkStreams } from './log/append-arguments.ts';
 import { AppendMany, withProgress } from './log/append-many.ts';
-import type { MailboxLink } from './log/client-host.ts';
+import type { ClientHost } from './log/client-host.ts';
 import { type Completion, Deferred } from './log/deferred.ts';
 import type { FeedIterable } from './log/feed.ts';
 import type { LogClient } from './log/log-client.ts';
@@ -72,15 +72,15 @@ export interface TailOptions {
  * ```
  */
 export class SharedLog {
-  readonly #link: MailboxLink;
+  readonly #host: ClientHost;
   readonly #openState: OpenState;
   #pending = new PendingAppends();
   /** Resolves once the appends that were made before those in `#pending` have completed. */
   #earlier: Promise<void> | undefined;
 
   /** @internal Use `open` or `attach`. */
-  constructor(link: MailboxLink, openState: OpenState) {
-    this.#link = link;
+  constructor(host: ClientHost, openState: OpenState) {
+    this.#host = host;
     this.#openState = openState;
   }
 
@@ -121,14 +121,14 @@ export class SharedLog {
           pending.end();
           resolve(this.#openState.failed(error));
         };
-        const completion = this.#link.durableResults?.wrap({ done, failed }) ?? { done, failed };
-        this.#link.client.append(bytes, streams, false, completion);
+        const completion = this.#host.durableResults?.wrap({ done, failed }) ?? { done, failed };
+        this.#host.client.append(bytes, streams, false, completion);
         // Count the append last, in case the call above throws. If the append has already completed, end()
         // has decremented the count, and this restores it.
         pending.count++;
       });
-      this.#link.kick();
-      return this.#link.timeSliced(
+      this.#host.kick();
+      return this.#host.timeSliced(
         signal === undefined ? appended : unlessAborted(appended, signal, /* isChange */ true),
       );
     } catch (error) {
@@ -156,10 +156,10 @@ export class SharedLog {
     checkSignal(options.signal);
     const outcome = this.#outcome;
     outcome.begin();
-    this.#link.client.append(bytes, streams, false, outcome);
-    this.#link.drive(outcome.isSettled);
+    this.#host.client.append(bytes, streams, false, outcome);
+    this.#host.drive(outcome.isSettled);
     return this.#openState.runSync(() =>
-      this.#link.takeWhenDurable(outcome, this.#link.durableResults),
+      this.#host.takeWhenDurable(outcome, this.#host.durableResults),
     );
   }
 
@@ -189,7 +189,7 @@ export class SharedLog {
     payloads: readonly Uint8Array[],
     options: AppendOptions = NO_OPTIONS,
   ): Promise<Position[]> {
-    return this.#link.timeSliced(this.#appendMany(payloads, options));
+    return this.#host.timeSliced(this.#appendMany(payloads, options));
   }
 
   /** Appends one entry for each payload, and blocks the thread until {@link appendMany} would resolve. */
@@ -199,8 +199,8 @@ export class SharedLog {
     try {
       return this.#openState.runSync(() => {
         many.start();
-        this.#link.drive(outcome.isSettled);
-        return this.#link.takeWhenDurable(outcome, this.#link.durableResults);
+        this.#host.drive(outcome.isSettled);
+        return this.#host.takeWhenDurable(outcome, this.#host.durableResults);
       });
     } catch (error) {
       throw withProgress(error, many.positions);
@@ -230,7 +230,7 @@ export class SharedLog {
     this.#openState.check();
     checkPosition(position);
     this.#syncStore();
-    return toPublicEntry(this.#runSync(readPosition(this.#link.client, position)));
+    return toPublicEntry(this.#runSync(readPosition(this.#host.client, position)));
   }
 
   /**
@@ -252,7 +252,7 @@ export class SharedLog {
   tailSync(options: TailOptions = {}): Position {
     this.#openState.check();
     checkKeys('tail', options, ['slow']);
-    const { client } = this.#link;
+    const { client } = this.#host;
     if (options.slow !== undefined && typeof options.slow !== 'boolean') {
       throw invalid('slow', options.slow, 'a boolean');
     }
@@ -354,7 +354,7 @@ export class SharedLog {
     this.#openState.check();
     this.#syncStore();
     const context: EntriesContext = {
-      client: this.#link.client,
+      client: this.#host.client,
       run: (procedure) => this.#run(procedure),
       checkOpen: () => this.#openState.check(),
     };
@@ -380,8 +380,8 @@ export class SharedLog {
     this.#openState.check();
     checkStreams([stream]);
     if (from !== undefined) checkPosition(from, 'from');
-    const reader = new StreamReader(this.#link.client, stream, from);
-    const { upstream, sharedStore } = this.#link.client;
+    const reader = new StreamReader(this.#host.client, stream, from);
+    const { upstream, sharedStore } = this.#host.client;
     function* sync(): Procedure<Position> {
       if (sharedStore !== undefined && upstream !== undefined) yield* upstream.sync();
       return yield* reader.sync();
@@ -407,8 +407,8 @@ export class SharedLog {
    */
   projection(): Projection {
     this.#openState.check();
-    this.#link.client.refreshProjection();
-    return structuredClone(this.#link.client.map.projection);
+    this.#host.client.refreshProjection();
+    return structuredClone(this.#host.client.map.projection);
   }
 
   /**
@@ -432,8 +432,8 @@ export class SharedLog {
   reconfigure(change: ProjectionChange): Promise<Projection> {
     return runTimeSliced(async () => {
       this.#openState.checkWritable();
-      checkChange(this.#link.client, change);
-      const procedure = unknownIfFailed(applyProjectionChange(this.#link.client, change));
+      checkChange(this.#host.client, change);
+      const procedure = unknownIfFailed(applyProjectionChange(this.#host.client, change));
       return structuredClone(await this.#run(procedure));
     });
   }
@@ -445,7 +445,7 @@ export class SharedLog {
     this.#openState.check();
     checkPosition(position);
     this.#syncStore();
-    const { client } = this.#link;
+    const { client } = this.#host;
     const entry = readComplete(client, position);
     if (entry === undefined) return toPublicEntry(await this.#run(readPosition(client, position)));
     client.counters.add(Counter.READS);
@@ -457,9 +457,9 @@ export class SharedLog {
     const many = this.#newAppendMany(payloads, options, outcome);
     const pending = this.#pending;
     const appended = new Promise<Position[]>((done, failed) => {
-      const completion = this.#link.durableResults?.wrap({ done, failed }) ?? { done, failed };
+      const completion = this.#host.durableResults?.wrap({ done, failed }) ?? { done, failed };
       many.start();
-      this.#link.kick();
+      this.#host.kick();
       many.copyRemaining();
       pending.count++;
       outcome.whenSettled(() =>
@@ -485,7 +485,7 @@ export class SharedLog {
   ): AppendMany {
     this.#openState.checkWritable();
     checkKeys('appendMany', options, APPEND_KEYS);
-    const { client } = this.#link;
+    const { client } = this.#host;
     const checked = checkPayloads(payloads, client.memory.sizes.entryBytesMax);
     const streams = [...checkStreams(options.streams)];
     return new AppendMany(
@@ -499,7 +499,7 @@ export class SharedLog {
   #checkAppend(payload: Uint8Array, options: AppendOptions): Uint8Array {
     this.#openState.checkWritable();
     if (options !== NO_OPTIONS) checkKeys('append', options, APPEND_KEYS);
-    return checkPayload(payload, this.#link.client.memory.sizes.entryBytesMax);
+    return checkPayload(payload, this.#host.client.memory.sizes.entryBytesMax);
   }
 
   /** Checks that `position` is below the tail, and creates the procedure without running it. */
@@ -510,7 +510,7 @@ export class SharedLog {
     this.#openState.check();
     checkPosition(position);
     this.#syncStore();
-    const { client } = this.#link;
+    const { client } = this.#host;
     if (position >= client.tail()) throw unwrittenError(position);
     return procedure(client, position);
   }
@@ -524,25 +524,25 @@ export class SharedLog {
     this.#openState.checkWritable();
     checkPosition(position);
     this.#syncStore();
-    const { client } = this.#link;
+    const { client } = this.#host;
     if (position > client.tail()) throw unwrittenError(position);
     return trimBelow(client, position, (isDamaged) => prepareTrim(client, position, isDamaged));
   }
 
   /** If several processes share the store, blocks until this process has their latest entries. */
   #syncStore(): void {
-    if (this.#link.client.sharedStore !== undefined)
-      this.#openState.runSync(() => this.#link.syncStore());
+    if (this.#host.client.sharedStore !== undefined)
+      this.#openState.runSync(() => this.#host.syncStore());
   }
 
   async #run<T>(procedure: Procedure<T>): Promise<T> {
     this.#openState.check();
-    return this.#openState.run(this.#link.run(procedure));
+    return this.#openState.run(this.#host.run(procedure));
   }
 
   #runSync<T>(procedure: Procedure<T>): T {
     this.#openState.check();
-    return this.#openState.runSync(() => this.#link.runSync(procedure));
+    return this.#openState.runSync(() => this.#host.runSync(procedure));
   }
 }
 

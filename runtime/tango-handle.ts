@@ -8,7 +8,7 @@ import type { MonitorConnection } from '../actors/watch.ts';
 import { invalid } from '../common/arguments.ts';
 import { TangoError } from '../common/tango-error.ts';
 import type { Backend, BackendClient, BackendHandle } from './backends/backend.ts';
-import type { MailboxLink } from './log/client-host.ts';
+import type { ClientHost } from './log/client-host.ts';
 import type { ClientTimes, LinkKind } from './log/client-options.ts';
 import type { LogThreadData } from './log-worker.ts';
 import type { OpenOptions } from './options/open-options.ts';
@@ -86,7 +86,7 @@ function hintFor(handle: unknown): string {
 export interface TangoParts {
   readonly handle: TangoHandle;
   readonly memory: LogMemory;
-  readonly link: MailboxLink;
+  readonly host: ClientHost;
   readonly backendClient: BackendClient;
   /** The actor threads. Only the owner has them. */
   readonly system?: ActorSystem<LogThreadData>;

@@ -1,6 +1,6 @@
 /** Appends entries with a fixed number in flight: each completed append starts the next one. */
 import { TangoError } from '../../common/tango-error.ts';
-import type { MailboxLink } from '../../runtime/log/client-host.ts';
+import type { ClientHost } from '../../runtime/log/client-host.ts';
 import type { Completion } from '../../runtime/log/deferred.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
 import { pause } from '../../runtime/log/procedure.ts';
@@ -26,8 +26,8 @@ export interface AppendPlan {
   readonly trimEvery?: number;
 }
 
-interface LinkedClient {
-  readonly link: MailboxLink;
+interface HostedClient {
+  readonly host: ClientHost;
   readonly client: LogClient;
 }
 
@@ -35,11 +35,11 @@ interface LinkedClient {
  * Blocks until `count` appends are on every replica. Throws the first error of an append or a trim. If
  * `trimEvery` is set, an append that finds the log full is retried after a trim.
  */
-export function appendAll({ link, client }: LinkedClient, plan: AppendPlan): void {
+export function appendAll({ host, client }: HostedClient, plan: AppendPlan): void {
   const appends = new AppendWindow(client, plan);
   do {
     appends.fillWindow();
-    link.drive(() => appends.isIdle);
+    host.drive(() => appends.isIdle);
     if (appends.error !== undefined) throw appends.error;
   } while (!appends.isFinished);
 }

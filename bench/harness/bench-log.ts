@@ -3,13 +3,13 @@
  * exposed, so the caller can use callbacks, send single requests and block until they complete.
  *
  *   calling thread ── tango.log ─────────▶ ┐
- *        └──────────── link · client ────▶ ┴ actor thread
+ *        └──────────── host · client ────▶ ┴ actor thread
  */
 
 import { LogMemory, nominalBytes } from '../../actors/log-memory.ts';
 import { Attachment } from '../../actors/registrar.ts';
 import { APPEND_SHARE } from '../../runtime/log/append-limit.ts';
-import { MailboxLink } from '../../runtime/log/client-host.ts';
+import { ClientHost } from '../../runtime/log/client-host.ts';
 import type { LinkKind } from '../../runtime/log/client-options.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
 import { trimPrefix } from '../../runtime/log/trims.ts';
@@ -37,36 +37,36 @@ const DRAIN_MS_MAX = 5000;
 
 /**
  * A log client with its internals exposed. The caller can use callbacks instead of promises, and can call
- * `link.drive()`, which blocks and processes replies until a condition holds.
+ * `host.drive()`, which blocks and processes replies until a condition holds.
  */
-export interface AttachedLink extends AsyncDisposable {
-  readonly link: MailboxLink;
+export interface AttachedClient extends AsyncDisposable {
+  readonly host: ClientHost;
   readonly client: LogClient;
 }
 
-/** Attaches the calling thread as `attach` does, but returns the link and the client instead of a `Tango`. */
-export async function attachLink(
+/** Attaches the calling thread as `attach` does, but returns the host and the client instead of a `Tango`. */
+export async function attachClient(
   handle: TangoHandle,
   kind: LinkKind = handle.link,
-): Promise<AttachedLink> {
+): Promise<AttachedClient> {
   const attachment = await Attachment.register(handle.registrar, () => {});
   const { thread, incarnation } = attachment.registration;
   const memory = new LogMemory(handle.buffers);
   const { times } = handle;
   const flight = new Flight(memory.threads, thread);
-  const link = new MailboxLink({ memory, kind, flight, thread, incarnation, times, repair });
+  const host = new ClientHost({ memory, kind, flight, thread, incarnation, times, repair });
   return {
-    link,
-    client: link.client,
+    host,
+    client: host.client,
     async [Symbol.asyncDispose]() {
-      await link.drained(DRAIN_MS_MAX);
-      link.leave();
+      await host.drained(DRAIN_MS_MAX);
+      host.leave();
       await attachment.leave();
     },
   };
 }
 
-export interface BenchLog extends AttachedLink {
+export interface BenchLog extends AttachedClient {
   readonly tango: Tango;
 }
 
@@ -75,7 +75,7 @@ export async function openBenchLog(options: OpenOptions): Promise<BenchLog> {
   // Imported lazily, because client threads also import this file and never open a log.
   const { open } = await import('../../runtime/open.ts');
   const tango = await open(options);
-  const bench = await attachLink(tango.handle).catch((error) =>
+  const bench = await attachClient(tango.handle).catch((error) =>
     tango.close().then(() => Promise.reject(error)),
   );
   const close = () => Promise.resolve(bench[Symbol.asyncDispose]()).then(() => tango.close());
@@ -106,8 +106,8 @@ export function entriesPerTrim(client: LogClient, payloadBytes: number, streams 
 }
 
 /** Trims all positions up to the tail, whether they are written or not. Blocks. */
-export function trimEverything({ client, link }: AttachedLink): void {
-  link.runSync(trimPrefix(client, client.memory.sequencer.tail()));
+export function trimEverything({ client, host }: AttachedClient): void {
+  host.runSync(trimPrefix(client, client.memory.sequencer.tail()));
 }
 
 /** Returns a value for `AppendPlan.streams` that assigns appends to the streams round-robin. */
@@ -121,7 +121,7 @@ export function roundRobin(streams: readonly number[]): number[][] {
  * Internal entries may be interleaved, so append i is not always at position i.
  */
 export function fillLog(
-  bench: AttachedLink,
+  bench: AttachedClient,
   payloadBytes: number,
   limit = Number.POSITIVE_INFINITY,
   streams: readonly number[] = [],

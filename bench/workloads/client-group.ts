@@ -6,7 +6,7 @@ import type { Trial } from '../sweep/trial.ts';
 import type { LoadAnswer, LoadRequest } from './client-worker.ts';
 import { type Counts, sumByName } from './evidence.ts';
 import { emptyTotals } from './load-record.ts';
-import type { ClientHost } from './trial-client.ts';
+import type { TrialClient } from './trial-client.ts';
 import type { TrialPlan } from './trial-plan.ts';
 
 /**
@@ -35,11 +35,11 @@ export class ClientGroup {
   readonly figures: Record<string, number> = {};
   readonly #plan: TrialPlan;
   readonly #trial: Trial;
-  readonly #start: (index: number) => Promise<ClientHost>;
-  readonly #clients: ClientHost[] = [];
-  #extra: ClientHost | undefined;
+  readonly #start: (index: number) => Promise<TrialClient>;
+  readonly #clients: TrialClient[] = [];
+  #extra: TrialClient | undefined;
 
-  constructor(plan: TrialPlan, trial: Trial, start: (index: number) => Promise<ClientHost>) {
+  constructor(plan: TrialPlan, trial: Trial, start: (index: number) => Promise<TrialClient>) {
     this.#plan = plan;
     this.#trial = trial;
     this.#start = start;

@@ -45,7 +45,7 @@ let url = import.meta.url;
 let client: Client;
 let record: LoadRecord;
 
-// Only `ClientHost` passes this argument.
+// Only `TrialClient` passes this argument.
 if (process.argv[2] === 'client') {
   const reply = (one: ClientReply) =>
     parentPort ? parentPort.postMessage(one) : process.send?.(one);

@@ -1,7 +1,7 @@
 /** Workloads on the log itself: appends, reads, fills and stream playback. */
 import type { Tango } from '../../index.ts';
 import { appendAll } from '../harness/append-window.ts';
-import { attachLink, entriesPerTrim, roundRobin } from '../harness/bench-log.ts';
+import { attachClient, entriesPerTrim, roundRobin } from '../harness/bench-log.ts';
 import { type AppendTask, CALLBACK_BATCH } from './clients/append-client.ts';
 import type { FillTask } from './clients/fill-client.ts';
 import { PLAYED_BY, type PlaybackTask } from './clients/playback-client.ts';
@@ -104,7 +104,7 @@ export async function appendTaskOf(
   tango: Tango,
   task: Omit<AppendTask, 'trimEvery'>,
 ): Promise<AppendTask> {
-  await using bench = await attachLink(tango.handle);
+  await using bench = await attachClient(tango.handle);
   return { ...task, trimEvery: entriesPerTrim(bench.client, task.entryBytes, task.streams) };
 }
 
@@ -114,7 +114,7 @@ export async function appendEntries(
   { entries, entryBytes }: Record<'entries' | 'entryBytes', number>,
   streams: number,
 ): Promise<ReadTask> {
-  await using bench = await attachLink(tango.handle);
+  await using bench = await attachClient(tango.handle);
   const payload = new Uint8Array(entryBytes).fill(1);
   const ids = roundRobin(Array.from({ length: streams }, (_, stream) => stream + 1));
   appendAll(bench, { count: entries, window: 256, payload, streams: ids });

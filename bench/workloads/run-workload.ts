@@ -8,7 +8,7 @@ import type { Trial, TrialResult } from '../sweep/trial.ts';
 import { ClientGroup } from './client-group.ts';
 import { difference, evidenceOf, statsOf, sumByName } from './evidence.ts';
 import { explain, inTime, Resources } from './module-calls.ts';
-import { ClientHost } from './trial-client.ts';
+import { TrialClient } from './trial-client.ts';
 import { TrialFolder } from './trial-log.ts';
 import type { TrialPlan } from './trial-plan.ts';
 import { resultOf } from './trial-result.ts';
@@ -51,8 +51,8 @@ export async function runWorkload(
   const group = new ClientGroup(plan, trial, async (index) => {
     const ms = seconds * 1000;
     const copy = typeof data === 'function' ? await call('setUp', () => data(index)) : data;
-    const host = use(new ClientHost(plan, ms));
-    await host.open({
+    const client = use(new TrialClient(plan, ms));
+    await client.open({
       url: clientUrlOf(definition, url),
       knobs,
       index,
@@ -60,7 +60,7 @@ export async function runWorkload(
       log,
       plan: { ms, intervalMs, kinds },
     });
-    return host;
+    return client;
   });
   await group.warmUp();
   const shared = inThreads ? tango : undefined;

@@ -10,7 +10,7 @@ import type { TrialPlan } from './trial-plan.ts';
 const ENTRY = new URL(`./client-worker${extname(import.meta.url)}`, import.meta.url);
 const NOT_CLONEABLE = 'the result of setUp must be cloneable, so open objects in client';
 
-export class ClientHost implements AsyncDisposable {
+export class TrialClient implements AsyncDisposable {
   /** The record of the last load. A thread's record is complete even if the thread was killed. */
   readonly record: LoadRecord;
   readonly #runner: Worker | ChildProcess;

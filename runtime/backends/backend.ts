@@ -18,7 +18,7 @@ import type { HostedActors } from '../../actors/actor-thread.ts';
 import type { LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { ClusterMembership } from '../cluster/join-log.ts';
-import type { MailboxLink, MailboxLinkOptions } from '../log/client-host.ts';
+import type { ClientHost, ClientHostOptions } from '../log/client-host.ts';
 import type { ClientTimes, LinkKind } from '../log/client-options.ts';
 import type { ActorThread, LogClient } from '../log/log-client.ts';
 import type { Procedure } from '../log/procedure.ts';
@@ -84,7 +84,7 @@ export interface Backend {
    *
    * @param log The object that open() is about to return.
    */
-  start(link: MailboxLink, log: FlushableLog): Promise<void>;
+  start(host: ClientHost, log: FlushableLog): Promise<void>;
 
   /**
    * Keeps other processes out of the log until cancelMigration() or close(). Resolves to the options from
@@ -105,8 +105,8 @@ export interface Backend {
   /** Whether the backend could finish its writes if the threads stopped now. Polled during the drain. */
   isReadyToClose(): boolean;
 
-  /** Does any last work that needs the owner's link. It must not reject. Skipped after a migration. */
-  afterDrain(link: MailboxLink): Promise<void>;
+  /** Does any last work that needs the owner's ClientHost. It must not reject. Skipped after a migration. */
+  afterDrain(host: ClientHost): Promise<void>;
 
   /**
    * Does any last work that must precede the stop of the actor threads, such as waiting for an attached
@@ -127,10 +127,10 @@ export interface Backend {
  */
 export interface BackendClient {
   /**
-   * The options that determine how the thread's link appends and waits for durability. They are plain fields
+   * The options that determine how the thread's ClientHost appends and waits for durability. They are plain fields
    * rather than methods of this interface, because they are read on hot paths.
    */
-  readonly linkOptions: Pick<MailboxLinkOptions, 'upstream' | 'ownStep' | 'waitsForDisk'>;
+  readonly hostOptions: Pick<ClientHostOptions, 'upstream' | 'ownStep' | 'waitsForDisk'>;
 
   /** Waits until every entry below the current tail is as durable as the backend can make it. */
   flush(client: LogClient): Procedure<void>;
@@ -151,9 +151,9 @@ export interface BackendClient {
    * durable, it resolves to an error, which the thread throws once it has detached. The owner does not call
    * it.
    */
-  beforeDetach(link: MailboxLink): Promise<TangoError | undefined>;
+  beforeDetach(host: ClientHost): Promise<TangoError | undefined>;
 
-  /** Resolves once the client's files are closed. Call it AFTER the link has left. It must not reject. */
+  /** Resolves once the client's files are closed. Call it AFTER the ClientHost has left. It must not reject. */
   close?(): Promise<unknown>;
 }
 

@@ -11,7 +11,7 @@ import { asSignal } from '../../common/arguments.ts';
 import type { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
-import type { MailboxLink } from '../log/client-host.ts';
+import type { ClientHost } from '../log/client-host.ts';
 import { isJournalMissing } from '../log/client-options.ts';
 import { checkCanBecomeDurable, untilDurable } from '../log/durable-results.ts';
 import type { ActorThread, LogClient } from '../log/log-client.ts';
@@ -92,7 +92,7 @@ class DiskBackend extends MemoryBackend {
   readonly #store: DiskStore;
   #recovered: Recovered | undefined;
   /** Set once start() has succeeded. */
-  #started: { readonly link: MailboxLink; readonly log: FlushableLog } | undefined;
+  #started: { readonly host: ClientHost; readonly log: FlushableLog } | undefined;
 
   constructor(store: DiskStore, given: OpenOptions) {
     super(given);
@@ -130,10 +130,10 @@ class DiskBackend extends MemoryBackend {
     return (on) => journalOn(on, this.#access().store, this.#store.takeOpened());
   }
 
-  override async start(link: MailboxLink, log: FlushableLog): Promise<void> {
-    await this.#store.startJournal(link);
+  override async start(host: ClientHost, log: FlushableLog): Promise<void> {
+    await this.#store.startJournal(host);
     flushBeforeExit(log, this.memory);
-    this.#started = { link, log };
+    this.#started = { host, log };
   }
 
   override beginClose(views: Views): void {
@@ -145,8 +145,8 @@ class DiskBackend extends MemoryBackend {
     return !isJournalMissing(this.memory);
   }
 
-  override afterDrain(link: MailboxLink): Promise<void> {
-    return repairBeforeClosing(link);
+  override afterDrain(host: ClientHost): Promise<void> {
+    return repairBeforeClosing(host);
   }
 
   override async beforeThreadsStop(): Promise<void> {
@@ -156,7 +156,7 @@ class DiskBackend extends MemoryBackend {
 
   override async close(): Promise<void> {
     await this.#store.close();
-    if (this.#started !== undefined) rejectAppendsAndCheckFlushed(this.#started.link.client);
+    if (this.#started !== undefined) rejectAppendsAndCheckFlushed(this.#started.host.client);
   }
 
   /** Returns where the store's file is, and whether calls wait for the disk by default. */
@@ -193,10 +193,10 @@ export class DiskBackendClient extends MemoryBackendClient {
 
   constructor(
     memory: LogMemory,
-    linkOptions: BackendClient['linkOptions'],
+    hostOptions: BackendClient['hostOptions'],
     recovered: Recovered | undefined,
   ) {
-    super(memory, linkOptions);
+    super(memory, hostOptions);
     this.#recovered = recovered;
   }
 
@@ -210,7 +210,7 @@ export class DiskBackendClient extends MemoryBackendClient {
     return { ...super.stats(), disk: diskStats(this.memory, this.#recovered) };
   }
 
-  override beforeDetach(link: MailboxLink): Promise<TangoError | undefined> {
-    return flushBeforeDetach(link);
+  override beforeDetach(host: ClientHost): Promise<TangoError | undefined> {
+    return flushBeforeDetach(host);
   }
 }

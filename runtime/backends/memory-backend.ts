@@ -4,7 +4,7 @@
  */
 import { type LogBuffers, LogMemory } from '../../actors/log-memory.ts';
 import type { TangoError } from '../../common/tango-error.ts';
-import type { MailboxLink } from '../log/client-host.ts';
+import type { ClientHost } from '../log/client-host.ts';
 import { type ClientTimes, DEFAULT_TIMES } from '../log/client-options.ts';
 import type { LogClient } from '../log/log-client.ts';
 import type { Procedure } from '../log/procedure.ts';
@@ -53,7 +53,7 @@ export class MemoryBackend implements Backend {
     return new MemoryBackendClient(this.memory);
   }
 
-  async start(_link: MailboxLink, _log: FlushableLog): Promise<void> {}
+  async start(_host: ClientHost, _log: FlushableLog): Promise<void> {}
 
   async beginMigration(): Promise<OpenOptions> {
     return this.#given;
@@ -67,7 +67,7 @@ export class MemoryBackend implements Backend {
     return true;
   }
 
-  async afterDrain(_link: MailboxLink): Promise<void> {}
+  async afterDrain(_host: ClientHost): Promise<void> {}
 
   async beforeThreadsStop(): Promise<void> {}
 
@@ -75,12 +75,12 @@ export class MemoryBackend implements Backend {
 }
 
 export class MemoryBackendClient implements BackendClient {
-  readonly linkOptions: BackendClient['linkOptions'];
+  readonly hostOptions: BackendClient['hostOptions'];
   protected readonly memory: LogMemory;
 
-  constructor(memory: LogMemory, linkOptions: BackendClient['linkOptions'] = {}) {
+  constructor(memory: LogMemory, hostOptions: BackendClient['hostOptions'] = {}) {
     this.memory = memory;
-    this.linkOptions = linkOptions;
+    this.hostOptions = hostOptions;
   }
 
   *flush(_client: LogClient): Procedure<void> {}
@@ -93,7 +93,7 @@ export class MemoryBackendClient implements BackendClient {
     return this.memory.threads.lastIncarnation();
   }
 
-  async beforeDetach(_link: MailboxLink): Promise<TangoError | undefined> {
+  async beforeDetach(_host: ClientHost): Promise<TangoError | undefined> {
     return undefined;
   }
 }

@@ -10,7 +10,7 @@ import { DISK_FAILED, DISK_FULL, STORE_REPLACED } from '../../actors/sequencer.t
 import { assert } from '../../shared-memory/assert.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { firstIncarnation, processOf } from '../../shared-memory/process-table.ts';
-import type { MailboxLink } from '../log/client-host.ts';
+import type { ClientHost } from '../log/client-host.ts';
 import { unflushedChangesError } from '../log/disk-error.ts';
 import type { ActorThread } from '../log/log-client.ts';
 import type { Views } from '../objects/views.ts';
@@ -80,7 +80,7 @@ class SharedDiskBackend extends MemoryBackend {
     return maintainerWith({ ...this.#access, descriptors: [], close: async () => {} });
   }
 
-  override async start(_link: MailboxLink, log: FlushableLog): Promise<void> {
+  override async start(_host: ClientHost, log: FlushableLog): Promise<void> {
     await this.#store.start(this.memory);
     flushBeforeExit(log, this.memory);
     this.#log = log;
@@ -152,13 +152,13 @@ async function clientWith(
     import('../store/processes/shared-file-client.ts'),
     import('../store/locks/process-files.ts'),
   ]);
-  const linkOptions: BackendClient['linkOptions'] = {
+  const hostOptions: BackendClient['hostOptions'] = {
     waitsForDisk,
     upstream: (client) => new SharedFileClient(client, access),
     ownStep: (client) => client.upstream as SharedFileClient,
   };
   const processes = (): ProcessStats[] => access.processes().map(statsOf);
-  return new SharedDiskClient(memory, linkOptions, recovered, { processes, close: access.close });
+  return new SharedDiskClient(memory, hostOptions, recovered, { processes, close: access.close });
 }
 
 class SharedDiskClient extends DiskBackendClient {
@@ -167,11 +167,11 @@ class SharedDiskClient extends DiskBackendClient {
 
   constructor(
     memory: LogMemory,
-    linkOptions: BackendClient['linkOptions'],
+    hostOptions: BackendClient['hostOptions'],
     recovered: Recovered | undefined,
     { processes, close }: Pick<StoreAccess, 'close'> & { processes(): ProcessStats[] },
   ) {
-    super(memory, linkOptions, recovered);
+    super(memory, hostOptions, recovered);
     this.close = close;
     this.#processes = processes;
   }

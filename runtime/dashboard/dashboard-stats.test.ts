@@ -101,9 +101,9 @@ dashboardStats(
   () => {
     const memory = emptyLog();
     let ms = 0;
-    const link = { thread: 2 };
+    const host = { thread: 2 };
     const thread = memory.threads.claim(0, 1);
-    const reader = new StatsReader({ memory, link, clock: { now: () => ms } });
+    const reader = new StatsReader({ memory, host, clock: { now: () => ms } });
     assert.equal(reader.read().history, []);
     memory.sequencer.setTail(100);
     memory.threads.markExited(thread, memory.threads.incarnation(thread));
@@ -124,33 +124,33 @@ dashboardStats('identifies the gateway thread of a cluster', () => {
   const memory = new LogMemory(allocateLog(sizes, { streamsMax: 16 }));
   memory.layoutStore.propose(FIRST);
   for (const thread of [0, 1, 2, 3, 4]) memory.threads.claim(thread, thread + 1);
-  const link = { thread: 3 };
-  const { threads } = new StatsReader({ memory, link, clock: { now: () => 0 } }).read();
+  const host = { thread: 3 };
+  const { threads } = new StatsReader({ memory, host, clock: { now: () => 0 } }).read();
   const roles = threads.map((thread) => thread.roles.join());
   assert.equal(roles.slice(1), ['gateway', 'housekeeper', 'owner', 'attached']);
 });
 
 dashboardStats('shows an empty log', () => {
-  const link = { thread: 2 };
-  const reader = new StatsReader({ memory: emptyLog(), link, clock: { now: () => 0 } });
+  const host = { thread: 2 };
+  const reader = new StatsReader({ memory: emptyLog(), host, clock: { now: () => 0 } });
   const all = panels(reader.read());
   assert.match(all.tape, /The log is empty/);
   assert.not.match(Object.values(all).join(''), /NaN|undefined|Infinity/);
 });
 
 dashboardStats('disconnects the viewers without crashing if the log cannot be read', async () => {
-  const link = { thread: 2 };
+  const host = { thread: 2 };
   const now = (): number => {
     throw new Error('no clock');
   };
-  const viewers = new Viewers({ memory: emptyLog(), link, clock: { now } });
+  const viewers = new Viewers({ memory: emptyLog(), host, clock: { now } });
   const ended = new Promise<void>((end) => viewers.add({ show: () => {}, end }));
   await within(1000, 'the end', ended);
 });
 
 dashboardStats('the server survives errors in accepting connections', () => {
-  const link = { thread: 2 };
-  const source = { memory: emptyLog(), link, clock: { now: () => 0 } };
+  const host = { thread: 2 };
+  const source = { memory: emptyLog(), host, clock: { now: () => 0 } };
   const server = dashboardServer(new Viewers(source));
   // Node emits an error for each failed accept. Without a listener, that would crash the process.
   for (let i = 0; i < 2; i++) server.emit('error', new Error('EMFILE'));

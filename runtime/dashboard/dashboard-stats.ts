@@ -10,7 +10,7 @@ import { processOf } from '../../shared-memory/process-table.ts';
 import { unrefDelay } from '../../shared-memory/real-time.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
-import type { MailboxLink } from '../log/client-host.ts';
+import type { ClientHost } from '../log/client-host.ts';
 import { isSealed } from '../recovery/repair.ts';
 import { difference, type TangoStats, type UnitStats, unitStats } from '../stats/tango-stats.ts';
 import type { ProcessStats } from '../store/locks/process-files.ts';
@@ -110,7 +110,7 @@ interface Sample {
 
 export interface StatsSource {
   readonly memory: LogMemory;
-  readonly link: Pick<MailboxLink, 'thread'>;
+  readonly host: Pick<ClientHost, 'thread'>;
   readonly clock: { now(): number };
   readonly backendClient?: { stats(): Pick<TangoStats, 'processes'> };
 }
@@ -187,7 +187,7 @@ export class StatsReader {
   }
 
   #sample(map: ProjectionMap, tail: number, ms: number): Sample {
-    const { memory, link } = this.#source;
+    const { memory, host } = this.#source;
     const { threads, counters, sequencer } = memory;
     const before = this.#before;
     const seconds = before === undefined ? 0 : Math.max(0.001, (ms - before.ms) / 1000);
@@ -204,7 +204,7 @@ export class StatsReader {
         incarnation: threads.incarnation(thread),
         isAlive: state === ThreadState.ALIVE,
         ...rolesOf(thread),
-        isThis: thread === link.thread,
+        isThis: thread === host.thread,
         rates: threadRates(before?.counted.get(thread), now, seconds),
       });
     }

@@ -29,7 +29,7 @@ for (const [what, options, log, unit] of [
     const entries = Array.from({ length: 24 }, () => new Uint8Array(50_000));
     await Promise.all(entries.map((entry) => tango.log.append(entry)));
     const memory = new LogMemory(tango.handle.buffers);
-    const stats = new StatsReader({ memory, link: { thread: 0 }, clock: performance }).read();
+    const stats = new StatsReader({ memory, host: { thread: 0 }, clock: performance }).read();
     // Serialize the statistics, as for `tangolog top`.
     const { chains } = panels(JSON.parse(JSON.stringify(stats)));
     assert.match(chains, log);

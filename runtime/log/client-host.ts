@@ -50,7 +50,7 @@ const DRAIN_POLL_MS = 1;
 /** The delay of the idle timer. See startIdleTimer(). */
 const IDLE_AFTER_MS = 100;
 
-export interface MailboxLinkOptions extends Omit<LogClientOptions, 'link' | 'membership'> {
+export interface ClientHostOptions extends Omit<LogClientOptions, 'link' | 'membership'> {
   readonly kind: LinkKind;
   readonly thread: ThreadIndex;
   readonly repair: NonNullable<LogClientOptions['repair']>;
@@ -76,7 +76,7 @@ export interface OwnerStandIns {
   stop(): void;
 }
 
-export class MailboxLink {
+export class ClientHost {
   readonly client: LogClient;
   readonly thread: ThreadIndex;
   /** Delays results for calls with the default durability. Undefined if they do not wait for the disk. */
@@ -85,7 +85,7 @@ export class MailboxLink {
   readonly #disk: DurableResults | undefined;
   readonly #inlineSync: InlineSync | undefined;
   readonly #standIns: OwnerStandIns | undefined;
-  readonly #host: ActorHost;
+  readonly #actorHost: ActorHost;
   readonly #idle: Idle;
   readonly #pollTask: PollTask;
   /**
@@ -99,7 +99,7 @@ export class MailboxLink {
   /** Whether this thread may acknowledge changes before they are durable. */
   acknowledgesEarly = false;
 
-  constructor(options: MailboxLinkOptions) {
+  constructor(options: ClientHostOptions) {
     const { memory, kind, flight, thread } = options;
     this.thread = thread;
     this.#standIns = options.standIns;
@@ -109,7 +109,7 @@ export class MailboxLink {
     };
     this.client = new LogClient({ ...options, link: kind, membership });
     openPins(this.client, thread);
-    this.#host = new ActorHost({
+    this.#actorHost = new ActorHost({
       thread,
       threads: memory.threads,
       grid: memory.grid(),
@@ -117,10 +117,10 @@ export class MailboxLink {
       flight,
       onMembership: () => this.client.onMembership(),
     });
-    this.#host.add(clientActor(thread), this.client);
+    this.#actorHost.add(clientActor(thread), this.client);
     const kickNow = (): void => {
       // Send the request now, so that the journal serves it while this thread continues.
-      this.#host.flush();
+      this.#actorHost.flush();
       this.kick();
     };
     if (this.client.sharedStore !== undefined) this.client.sharedStore.kick = kickNow;
@@ -147,10 +147,10 @@ export class MailboxLink {
       msUntilTimer: () => {
         // Unless this thread blocks, the event loop serves the timers of the stand-ins.
         const standInMs = this.client.isBlocked ? this.#standIns?.msUntilTimer() : undefined;
-        return Math.min(this.#host.msUntilTimer(), standInMs ?? Infinity);
+        return Math.min(this.#actorHost.msUntilTimer(), standInMs ?? Infinity);
       },
       yieldsAfterWork: () => this.client.settled !== settled,
-      received: () => this.#host.received,
+      received: () => this.#actorHost.received,
       // Replies from the disk, etcd or other processes can take milliseconds, so the event loop must not
       // block to wait for them.
       dozeMs: () => (!memory.capabilities.appendsLocally || this.#disk?.hasWaiters ? 0 : DOZE_MS),
@@ -181,10 +181,10 @@ export class MailboxLink {
   /** Call after starting an operation. Sends its messages, and makes sure that its replies are processed. */
   kick(): void {
     // If other processes share the log, send now, so that the request is served while this thread continues.
-    if (!this.client.memory.capabilities.appendsLocally) this.#host.flush();
+    if (!this.client.memory.capabilities.appendsLocally) this.#actorHost.flush();
     if (this.client.busy === 0) {
       // The operation has already completed, but may have queued a message for a storage unit.
-      if (!this.#left) this.#host.flush();
+      if (!this.#left) this.#actorHost.flush();
       this.startIdleTimer();
     } else if (!this.#idle.running) {
       this.#keepAlive.ref();
@@ -249,7 +249,7 @@ export class MailboxLink {
 
   /** Synchronously processes the messages and timers that are due, for at most WORK_MS. */
   work(): void {
-    this.#host.flush();
+    this.#actorHost.flush();
     const end = performance.now() + WORK_MS;
     while (this.#processMessages() && performance.now() < end);
   }
@@ -258,7 +258,7 @@ export class MailboxLink {
   drive(done: () => boolean): void {
     this.client.flight.reset();
     // This is needed even on the direct link: a step may have queued a message for a storage unit.
-    this.#host.flush();
+    this.#actorHost.flush();
     if (done()) return;
     // Blocking calls can be nested.
     const wasBlocked = this.client.isBlocked;
@@ -353,7 +353,7 @@ export class MailboxLink {
     this.#standIns?.stop();
     this.#inlineSync?.close();
     this.#disk?.requestSync();
-    this.#host.poll();
+    this.#actorHost.poll();
     this.client.leave();
     closePins(this.client);
     this.client.counters.detach();
@@ -366,8 +366,8 @@ export class MailboxLink {
 
   #processMessages(): boolean {
     if (this.#left) return false;
-    const hasWorked = this.#host.poll();
-    if (hasWorked) this.client.counters.set(Counter.RECEIVED, this.#host.received);
+    const hasWorked = this.#actorHost.poll();
+    if (hasWorked) this.client.counters.set(Counter.RECEIVED, this.#actorHost.received);
     return this.#standIns?.poll(this.client.isBlocked) === true || hasWorked;
   }
 
@@ -385,7 +385,7 @@ export class MailboxLink {
   /** Returns whether operations are in progress. If there are none, it allows the thread to exit. */
   #isBusy(): boolean {
     if (this.client.busy > 0 && !this.#left) return true;
-    if (!this.#left) this.#host.flush();
+    if (!this.#left) this.#actorHost.flush();
     this.#keepAlive.unref();
     this.startIdleTimer();
     return false;

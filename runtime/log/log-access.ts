@@ -105,7 +105,7 @@ export interface SharedStoreCalls extends FastAppender {
   watch(): void;
   /** Starts making the entries below the tail durable, and wakes the waiting threads when they are. */
   syncInBackground(): void;
-  /** Sends the request that syncInBackground() has queued. The thread's link sets this function. */
+  /** Sends the request that syncInBackground() has queued. The thread's ClientHost sets this function. */
   kick: () => void;
 }
 

@@ -10,7 +10,7 @@ import { EncodedState, type FrozenBytes, NO_DIGEST, TABLE_DIGEST } from './base/
 import type { Player } from './base/player.ts';
 import type { ViewScan } from './base/view-scan.ts';
 import type { Playback } from './playback/playback.ts';
-import type { ViewsLink } from './playback/thread-context.ts';
+import type { ViewsHost } from './playback/thread-context.ts';
 import { type Position, type Procedure, TimeSlice } from './records/log.ts';
 import type { ObjectId } from './records/record.ts';
 
@@ -33,7 +33,7 @@ type Digests = Map<ObjectId, number>;
 type Hosted = ReadonlyMap<ObjectId, { name: string; player: ObjectPlayer }>;
 
 export class ViewDigests {
-  readonly #link: ViewsLink;
+  readonly #host: ViewsHost;
   readonly #hosted: Hosted;
   readonly #scan: ViewScan;
   /**
@@ -49,8 +49,8 @@ export class ViewDigests {
   #encodedBytes = 0;
   #isScanning = false;
 
-  constructor(link: ViewsLink, playback: Playback, hosted: Hosted) {
-    this.#link = link;
+  constructor(host: ViewsHost, playback: Playback, hosted: Hosted) {
+    this.#host = host;
     this.#hosted = hosted;
     this.#scan = playback.startViewScan((object, player) => this.#visit(object, player));
   }
@@ -73,7 +73,7 @@ export class ViewDigests {
     const ended = (): void => {
       this.#isScanning = false;
     };
-    this.#link.run(this.#scanRemaining()).then(ended, ended);
+    this.#host.run(this.#scanRemaining()).then(ended, ended);
   }
 
   /** Called at a checkpoint record. A view that differs is failed now, or when its digest is computed. */
@@ -90,7 +90,7 @@ export class ViewDigests {
   }
 
   *#scanRemaining(): Procedure<void> {
-    const timeSlice = new TimeSlice(this.#link.client.context);
+    const timeSlice = new TimeSlice(this.#host.client.context);
     while (yield* this.#scan.visit()) if (timeSlice.isOver()) yield* timeSlice.next();
   }
 
@@ -110,7 +110,7 @@ export class ViewDigests {
     if (hosted === undefined || !isComparable || ours === theirs) return;
     const { name, player } = hosted;
     const text = "the view differs from another thread's view";
-    const where = `object=${name}, position=${covered}, thread=${this.#link.thread}`;
+    const where = `object=${name}, position=${covered}, thread=${this.#host.thread}`;
     const remedy = 'make apply() deterministic';
     const details = { object: name, position: covered };
     player.fail(new TangoError('ERR_CORRUPT', `${text}: ${where}; ${remedy}`, details));

@@ -9,7 +9,7 @@ import { clearTimeout, setTimeout, type Timer, unrefDelay } from '../../shared-m
 import { actorStallDetector } from '../../shared-memory/stalls.ts';
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
-import type { MailboxLink } from '../log/client-host.ts';
+import type { ClientHost } from '../log/client-host.ts';
 import { hasActorThreads } from '../log/client-options.ts';
 import { actorsAt } from './placement.ts';
 import { repair } from './repair.ts';
@@ -41,7 +41,7 @@ const RESUME_MS = 20;
 export class Supervision {
   readonly #memory: LogMemory;
   #system: ActorThreads | undefined;
-  #link: MailboxLink | undefined;
+  #host: ClientHost | undefined;
   readonly #ending = new AbortController();
   #heartbeatTimer: Timer | undefined;
 
@@ -49,8 +49,8 @@ export class Supervision {
     this.#memory = memory;
   }
 
-  begin(system: ActorThreads, link: MailboxLink): void {
-    this.#link = link;
+  begin(system: ActorThreads, host: ClientHost): void {
+    this.#host = host;
     // If the runtime cannot terminate threads, a stalled thread is left to resume by itself.
     if (CAN_TERMINATE_THREADS) this.#system = system;
   }
@@ -89,7 +89,7 @@ export class Supervision {
       if (!hasActorThreads(this.#memory)) return;
       // A repair that fails is retried in the next iteration.
       if (waitedMs >= OWN_REPAIR_MS)
-        await this.#link?.run(repair(this.#link.client)).catch(() => {});
+        await this.#host?.run(repair(this.#host.client)).catch(() => {});
       await unrefDelay(POLL_MS, ended);
     }
     if (!hasActorThreads(this.#memory)) return;

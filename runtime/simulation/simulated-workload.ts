@@ -253,7 +253,7 @@ class Seed {
   /** Trims the whole log and waits until the memory is reclaimed. */
   #trimAll(): void {
     const log = this.#log;
-    // Make the clients go idle, as their links do after a period of inactivity (mailbox-link.ts).
+    // Make the clients go idle, as their hosts do after a period of inactivity (client-host.ts).
     for (const [index, client] of log.clients.entries())
       log.act(index, () => client.releaseChunks());
     log.end(log.run(this.#owner, (client) => trimPrefix(client, log.tail)));

@@ -21,7 +21,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { assert } from '../../shared-memory/assert.ts';
 import { WriteLockState } from '../../shared-memory/journal-lock.ts';
 import { performance } from '../../shared-memory/real-time.ts';
-import type { MailboxLink } from '../log/client-host.ts';
+import type { ClientHost } from '../log/client-host.ts';
 import { isDiskFullError } from '../log/disk-error.ts';
 import { untilRejected, untilTrimsDurable } from '../log/durable-results.ts';
 import type { LogOptions, OpenOptions } from '../options/open-options.ts';
@@ -184,8 +184,8 @@ export class DiskStore {
    * Commits, and passes the file's write lock to the journal. A full copy-on-write disk rejects even
    * overwrites. An existing store then opens for reading, and the journal commits once there is space.
    */
-  async startJournal(link: MailboxLink): Promise<void> {
-    const { client } = link;
+  async startJournal(host: ClientHost): Promise<void> {
+    const { client } = host;
     const { sequencer, writeLock } = client.memory;
     try {
       this.commit(client.memory);
@@ -204,8 +204,8 @@ export class DiskStore {
       hasAnswered = true;
     };
     // If the disk fails now, the first change reports it.
-    link.run(untilTrimsDurable(client)).then(answered, answered);
-    await link.run(untilRejected(client, () => hasAnswered));
+    host.run(untilTrimsDurable(client)).then(answered, answered);
+    await host.run(untilRejected(client, () => hasAnswered));
   }
 
   async close(): Promise<void> {

@@ -31,7 +31,7 @@ import { IS_LONG, SAMPLE_SEED } from '../../shared-memory/testing/amounts.ts';
 import { NO_THREAD, type ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClusterLog } from '../cluster/cluster-log.ts';
 import { Gateway } from '../cluster/gateway.ts';
-import { MailboxLink } from '../log/client-host.ts';
+import { ClientHost } from '../log/client-host.ts';
 import { type ClientTimes, DEFAULT_TIMES, type LinkKind } from '../log/client-options.ts';
 import { clientOn } from '../log/log-client.ts';
 import { connectBackend, openAs } from '../open.ts';
@@ -110,7 +110,7 @@ export async function openInThread<T extends Tango>(
       watch,
     },
     memory,
-    link: new MailboxLink({
+    host: new ClientHost({
       memory,
       kind,
       flight,
@@ -118,7 +118,7 @@ export async function openInThread<T extends Tango>(
       incarnation,
       times,
       repair,
-      ...backendClient.linkOptions,
+      ...backendClient.hostOptions,
     }),
     watched: new MonitorConnection(monitor, thread, incarnation).connect(),
     closeShared: async () => {

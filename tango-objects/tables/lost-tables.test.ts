@@ -172,13 +172,13 @@ test('a view is unusable while its reload waits', async () => {
   const covered = await tango.checkpoint();
   for (let n = 0; n < 200; n++) map.setSync(n, '7');
   trim(tango, covered);
-  const { client, hosted, link, playback } = viewsOf(tango);
+  const { client, hosted, host, playback } = viewsOf(tango);
   const [{ player }] = hosted.byId.values();
   const failures = new Set();
   // End every time slice at once.
   let [now, added] = [client.context.now.bind(client.context), 0];
   client.context.now = () => now() + (added += 5);
-  link.runSync(
+  host.runSync(
     unlessCancelled(playback.repair!.run(), () => !failures.add(player.failure()?.code)),
   );
   deepEqual([...failures, map.get(199)], ['ERR_TRIMMED', '7']);
@@ -195,7 +195,7 @@ test('a view that loses its table during a rebase is reloaded', async () => {
   map.setSync(7, 'changed');
   ok(isLost());
   startRebases();
-  viewsOf(tango).link.drive(() => largeViews.running === 0);
+  viewsOf(tango).host.drive(() => largeViews.running === 0);
   equal(map.get(7), 'changed');
 });
 
@@ -210,11 +210,11 @@ test('a view that has missed its rebase moves to the new table without a timer',
 test('a map opens although its table is trimmed meanwhile', async () => {
   const { tango, map } = await inFile();
   const attached = await logs.attach(tango);
-  const { link, compaction } = viewsOf(tango);
+  const { host, compaction } = viewsOf(tango);
   const hooks = {
     onIndex() {
       hooks.onIndex = () => {};
-      trim(attached, link.runSync(compaction.writeCheckpoint()));
+      trim(attached, host.runSync(compaction.writeCheckpoint()));
     },
   };
   deepEqual((await objectsOf(attached, hooks)).map.find('rest', 7), map.find('rest', 7));

@@ -78,9 +78,9 @@ test('a runner whose session has expired cannot complete its step', async () => 
   const counter = await tango.counter('changes');
   const stalling: UpgradeStep = async (_tango, { signal }) => {
     // End the session, as another thread does when it detects a stall.
-    const { client, link } = viewsOf(tango);
+    const { client, host } = viewsOf(tango);
     const { views } = client.memory;
-    assert.ok(views.endSession(link.thread, views.beats(link.thread)));
+    assert.ok(views.endSession(host.thread, views.beats(host.thread)));
     await until('the signal is aborted', () => signal.aborted);
     // The step swallows the error that reports the expiry, so later changes are accepted again.
     await counter.add(1).catch(() => {});

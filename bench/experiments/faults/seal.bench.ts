@@ -70,7 +70,7 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-function sealAll({ client, link }: BenchLog, units: number): void {
+function sealAll({ client, host }: BenchLog, units: number): void {
   const { epoch } = client.map;
   let pending = units;
   const failed = (error: unknown): never => {
@@ -80,15 +80,15 @@ function sealAll({ client, link }: BenchLog, units: number): void {
     const seal = call({ to: unitActor(unit), type: MessageType.UNIT_SEAL, epoch });
     client.run(seal, { done: () => pending--, failed });
   }
-  link.drive(() => pending === 0);
+  host.drive(() => pending === 0);
 }
 
 /**
  * Installs the next projection. `reconfigure` first seals the units again, which costs almost nothing
  * because they are already sealed.
  */
-function installNext({ client, link }: BenchLog): void {
+function installNext({ client, host }: BenchLog): void {
   const { epoch } = client.map;
-  link.runSync(reconfigure(client, () => (client.map.epoch === epoch ? {} : undefined)));
+  host.runSync(reconfigure(client, () => (client.map.epoch === epoch ? {} : undefined)));
   if (client.map.epoch === epoch) throw new Error(`no projection was installed: epoch=${epoch}`);
 }

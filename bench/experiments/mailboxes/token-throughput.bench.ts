@@ -85,7 +85,7 @@ export const experiment: Experiment<typeof parameters> = {
 function requestTokens(bench: BenchLog, count: number, window: number, streams: number[]): number {
   const tokens = new TokenWindow(bench.client, count, streams);
   tokens.begin(window);
-  bench.link.drive(() => tokens.isFinished);
+  bench.host.drive(() => tokens.isFinished);
   if (tokens.rejection !== SlotOutcome.OK) {
     throw new Error(`the sequencer rejected a token request: outcome=${tokens.rejection}`);
   }

@@ -53,18 +53,18 @@ type TangoParts = ConstructorParameters<typeof TangoOfObjects>[0];
 
 /** A log that can append system entries, as the housekeeper does. */
 class SystemTango extends TangoOfObjects {
-  readonly #link: TangoParts['link'];
+  readonly #host: TangoParts['host'];
 
   constructor(parts: TangoParts) {
     super(parts);
-    this.#link = parts.link;
+    this.#host = parts.host;
   }
 
   appendSystemEntry(): Promise<number> {
     const bytes = new Uint8Array(40).fill(3);
     return new Promise((done, failed) => {
-      this.#link.client.append(bytes, [], true, { done, failed }, EntryKind.SYSTEM);
-      this.#link.kick();
+      this.#host.client.append(bytes, [], true, { done, failed }, EntryKind.SYSTEM);
+      this.#host.kick();
     });
   }
 }

@@ -27,7 +27,9 @@ export async function client({ data, tango, use }: ClientContext<AppendTask>): P
   const streams = Array.from({ length: data.streams }, (_, stream) => stream + 1);
   if (data.call === 'callback') {
     const { appendAll } = await import('../../harness/append-window.ts');
-    const bench = use(await (await import('../../harness/bench-log.ts')).attachLink(tango.handle));
+    const bench = use(
+      await (await import('../../harness/bench-log.ts')).attachClient(tango.handle),
+    );
     const plan = { count: CALLBACK_BATCH, window, payload, trimEvery, streams: [streams] };
     return { operationsPerCall: CALLBACK_BATCH, callSync: () => appendAll(bench, plan) };
   }

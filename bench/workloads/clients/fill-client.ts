@@ -9,7 +9,7 @@ import { trimPrefix } from '../../../runtime/log/trims.ts';
 import { SlotOutcome } from '../../../shared-memory/slots-layout.ts';
 import type { Client, ClientContext } from '../../define-workload.ts';
 import { decidedEnd } from '../../harness/append-window.ts';
-import { attachLink } from '../../harness/bench-log.ts';
+import { attachClient } from '../../harness/bench-log.ts';
 
 /** Holes are created in large batches, so that the load is rarely interrupted. */
 export type FillTask = { readonly holesPerBatch: number };
@@ -24,13 +24,13 @@ export async function client({
   use,
   untimed,
 }: ClientContext<FillTask>): Promise<Client> {
-  const bench = use(await attachLink(tango.handle, 'direct'));
+  const bench = use(await attachClient(tango.handle, 'direct'));
   const counts = { trimmed: 0 };
   let holes: Position[] = [];
   let next = 0;
   const callSync = (): void => {
     if (next === holes.length) {
-      holes = untimed(() => bench.link.runSync(makeHoles(bench.client, data.holesPerBatch)));
+      holes = untimed(() => bench.host.runSync(makeHoles(bench.client, data.holesPerBatch)));
       next = 0;
     }
     const position = holes[next++];

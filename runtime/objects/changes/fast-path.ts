@@ -122,13 +122,13 @@ export class FastPath {
   }
 
   #revalidate(): boolean {
-    const { client, link, openState, directory, session, priority, compaction, quota } =
+    const { client, host, openState, directory, session, priority, compaction, quota } =
       this.#context;
     // Load the count BEFORE checking anything: a condition that arises later then changes the count again.
     const notices = client.memory.threads.notices();
     this.invalidate();
     // Calls on the fast path skip this housekeeping, and the thread may make no other calls.
-    link.startIdleTimer();
+    host.startIdleTimer();
     this.#context.compactSoon();
     const mayOpen =
       openState.isOpen &&

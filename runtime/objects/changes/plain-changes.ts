@@ -38,7 +38,7 @@ export interface ChangeContext extends ThreadBasics {
 }
 
 interface PlainContext extends ChangeContext {
-  /** See MailboxLink.syncStore(). */
+  /** See ClientHost.syncStore(). */
   syncStore(): void;
   /** Plays the log to its tail if another thread has dropped an object. */
   learnDrops(): void;
@@ -82,7 +82,7 @@ export class PlainChanges {
    * has to wait in the call queue behind an earlier call, such as a transaction.
    */
   change(change: PlainChange): Promise<Outcome> {
-    const { client, link, openState, calls, outbox, fastPath, session } = this.#context;
+    const { client, host, openState, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome, durableResults } = change;
     const generation = change.generation ?? session.term;
     let bytes: number;
@@ -122,7 +122,7 @@ export class PlainChanges {
     if (calls.first !== undefined) calls.addChange(queued);
     else {
       outbox.enqueue(queued);
-      if (!this.#isFlushScheduled) this.#nextSlice = link.atTickEnd(this.flush);
+      if (!this.#isFlushScheduled) this.#nextSlice = host.atTickEnd(this.flush);
       this.#isFlushScheduled = true;
       promises.notBefore = this.#nextSlice;
     }
@@ -131,7 +131,7 @@ export class PlainChanges {
 
   /** Makes a change, blocks until it has taken effect, and returns its result. */
   changeSync(change: PlainChange): unknown {
-    const { client, link, openState, calls, outbox, fastPath, session } = this.#context;
+    const { client, host, openState, calls, outbox, fastPath, session } = this.#context;
     const { update: record, asksResult: asksOutcome } = change;
     // Read BEFORE earlier calls are drained: the rejection of one of them advances the session generation.
     const generation = change.generation ?? session.term;
@@ -157,12 +157,12 @@ export class PlainChanges {
             generation,
           }));
     if (isSent && (pendingResult === undefined || pendingResult.isSettled())) {
-      if (change.durableResults !== undefined) openState.runSync(link.blockUntilDurable);
+      if (change.durableResults !== undefined) openState.runSync(host.blockUntilDurable);
       return pendingResult && resultOf(pendingResult.take());
     }
     const outcome = pendingResult ?? new Deferred<Outcome>();
     if (!isSent) outbox.submit(record, asksOutcome, outcome, generation);
-    if (!outcome.isSettled()) link.drive(outcome.isSettled);
+    if (!outcome.isSettled()) host.drive(outcome.isSettled);
     return this.#finishSync(outcome, change.durableResults);
   }
 
@@ -174,7 +174,7 @@ export class PlainChanges {
     this.#nextSlice = undefined;
     this.#context.outbox.send();
     this.#context.afterChange(false);
-    this.#context.link.kick();
+    this.#context.host.kick();
   };
 
   /** Blocks until all earlier calls of this thread have taken effect. See CallQueue.drain(). */
@@ -201,7 +201,7 @@ export class PlainChanges {
     const result = caller.add();
     if (steps === undefined) caller.failed(error);
     else this.#context.calls.call(steps, caller);
-    return this.#context.link.timeSliced(result);
+    return this.#context.host.timeSliced(result);
   }
 
   /** Runs #sendUnlessNoOp() in the call queue, and blocks until it has ended. */
@@ -215,9 +215,9 @@ export class PlainChanges {
 
   /** Ends a blocking change that the fast path did not complete. Returns its result or throws its error. */
   #finishSync(outcome: Deferred<Outcome>, durableResults: DurableResults | undefined): unknown {
-    const { link, openState, afterChange } = this.#context;
+    const { host, openState, afterChange } = this.#context;
     afterChange(true);
-    return resultOf(openState.runSync(() => link.takeWhenDurable(outcome, durableResults)));
+    return resultOf(openState.runSync(() => host.takeWhenDurable(outcome, durableResults)));
   }
 
   /** Throws if the object cannot be changed now. An open fast path implies that these checks pass. */

@@ -67,7 +67,7 @@ export class StateOffers {
     const found = new Map<ObjectId, Section>();
     const pendingThreads = new Set<number>();
     for (let thread = memory.sizes.actorThreads; thread < memory.threads.count; thread++) {
-      if (thread !== this.#context.link.thread) pendingThreads.add(thread);
+      if (thread !== this.#context.host.thread) pendingThreads.add(thread);
     }
     for (;;) {
       let isOfferPending = false;
@@ -102,7 +102,7 @@ export class StateOffers {
       const player = this.#encoder.hosted(object);
       if (player?.writer === this.#context.client.incarnation) players.set(object, player);
     }
-    views.offer(this.#context.link.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
+    views.offer(this.#context.host.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
     if (players.size === 0) return;
     this.isOffering = true;
     this.#encoder.clear();
@@ -111,8 +111,8 @@ export class StateOffers {
       this.#encoder.clear();
       this.isOffering = false;
       // If the offer has failed, withdraw it so that the other thread stops waiting.
-      if (views.offerOf(this.#context.link.thread, mark) === STATES_COMING) {
-        views.offer(this.#context.link.thread, mark, NO_STATES);
+      if (views.offerOf(this.#context.host.thread, mark) === STATES_COMING) {
+        views.offer(this.#context.host.thread, mark, NO_STATES);
       }
     };
     this.#context.client.run(this.#offer(mark), { done: cleanUp, failed: cleanUp });
@@ -127,7 +127,7 @@ export class StateOffers {
     const sections = yield* appender.states(this.#encoder.states);
     const list = yield* this.#appender.parts([encodeValue(sections, LIST_DESCRIPTION)]);
     if (list.length === 1)
-      this.#context.client.memory.views.offer(this.#context.link.thread, mark, list[0]);
+      this.#context.client.memory.views.offer(this.#context.host.thread, mark, list[0]);
   }
 
   /**

@@ -1,11 +1,11 @@
 /** The basic services of a thread, which views.ts provides. Each component picks the services it needs. */
-import type { LogClient, MailboxLink, OpenState, Position, Procedure } from '../records/log.ts';
+import type { ClientHost, LogClient, OpenState, Position, Procedure } from '../records/log.ts';
 import type { Holds } from './holds.ts';
 import type { Playback } from './playback.ts';
 import type { Priority } from './priority.ts';
 
 export interface ThreadContext {
-  readonly link: ViewsLink;
+  readonly host: ViewsHost;
   readonly client: LogClient;
   /** Tracks whether the log is open, and rejects calls once it is closed. */
   readonly openState: OpenState;
@@ -20,15 +20,15 @@ export interface ThreadContext {
   readonly follow: () => Promise<Position>;
   /** Like follow(), but in a cluster it first waits for the latest entries of other processes. */
   readonly sync: () => Promise<Position>;
-  /** See MailboxLink.syncStore(). */
+  /** See ClientHost.syncStore(). */
   readonly syncStore: () => void;
 }
 
 /** The services that nearly every component needs. */
-export type ThreadBasics = Pick<ThreadContext, 'client' | 'link' | 'openState' | 'playback'>;
+export type ThreadBasics = Pick<ThreadContext, 'client' | 'host' | 'openState' | 'playback'>;
 
-/** The methods of the thread's link that objects use to run procedures and to wait for them. */
-export type ViewsLink = Omit<
-  MailboxLink,
+/** The methods of the thread's ClientHost that objects use to run procedures and to wait for them. */
+export type ViewsHost = Omit<
+  ClientHost,
   'keepAliveUntil' | 'noteBlockingCall' | 'drained' | 'leave' | 'pollOwner' | 'acknowledgesEarly'
 >;

@@ -78,10 +78,10 @@ export async function stopThreads(views: Views, threads: readonly number[]): Pro
 }
 
 /** Returns all live attached threads if this thread owns the log, and an empty list otherwise. */
-function ownedThreads({ client, link }: Views): number[] {
+function ownedThreads({ client, host }: Views): number[] {
   const { threads, sizes } = client.memory;
   // The actor threads have the lowest indexes, and the owner has the next index.
-  if (link.thread !== sizes.actorThreads) return [];
+  if (host.thread !== sizes.actorThreads) return [];
   const incarnations = Array.from({ length: threads.count }, (_, index) => threads.tenant(index));
   return incarnations.slice(sizes.actorThreads).filter((thread) => thread > 0);
 }
@@ -92,7 +92,7 @@ function writeToAll(views: Views, operation: Operation<unknown>): Promise<unknow
       // An empty key list means the whole object, so this conflicts with any transaction that finishes a job.
       const update = updateOf(object, [], operation, () => 1);
       views.outbox.submit(update, false, { done, failed }, ANY_GENERATION);
-      views.link.kick();
+      views.host.kick();
     });
   return Promise.allSettled(jobsObjects(views).map(write));
 }

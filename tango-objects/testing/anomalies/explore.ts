@@ -86,8 +86,8 @@ class ScenarioRunner {
     const execution = new Execution(mode, hosts, transactions, choices, {
       settle,
       replaceSequencer: () => {
-        const { link } = this.#host(OPERATOR).client;
-        link.runSync(once({ sequencer: 'replace' })(link.client));
+        const { host } = this.#host(OPERATOR).client;
+        host.runSync(once({ sequencer: 'replace' })(host.client));
       },
     });
     try {

@@ -375,9 +375,9 @@ explores(
 );
 
 log('rejects an oversized read set before writing anything', async () => {
-  const { link, views } = new SteppedClient(logFor(1, false), 0, { nowMs: 0 });
+  const { host, views } = new SteppedClient(logFor(1, false), 0, { nowMs: 0 });
   const map = await views.object<TangoMap<string, number>>(TangoMap, 'm');
-  const tail = link.client.tail();
+  const tail = host.client.tail();
   const reads = (keys: number): Promise<void> =>
     views.transactions.transact(() => {
       for (let i = 0; i < keys; i++) map.get(`key ${i}`);
@@ -390,7 +390,7 @@ log('rejects an oversized read set before writing anything', async () => {
     code = (error as TangoError).code;
   }
   assert.is(code, 'ERR_ENTRY_TOO_LARGE');
-  assert.equal([link.client.tail(), map.get('x')], [tail, undefined]);
+  assert.equal([host.client.tail(), map.get('x')], [tail, undefined]);
   await reads(100);
   assert.is(map.get('x'), 100);
 });

@@ -23,7 +23,7 @@ import type { Program } from '../../../shared-memory/testing/interleavings/machi
 import { recording } from '../../../shared-memory/testing/interleavings/watched-memory.ts';
 import { hasHeartbeat } from '../../../shared-memory/view-table.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { MinimalLink } from '../support/minimal-link.ts';
+import { MinimalHost } from '../support/minimal-link.ts';
 
 const notices = withCaseFilter(suite('notices interleavings'));
 
@@ -105,7 +105,7 @@ function fastPathOn(buffers: LogBuffers): FastPath {
     playback,
     compaction,
     quota: { isNear: () => false },
-    link: new MinimalLink(client, WRITER),
+    host: new MinimalHost(client, WRITER),
     openState: new OpenState(memory.threads),
     directory: { drops: 0 },
     priority: new Priority(client, playback),

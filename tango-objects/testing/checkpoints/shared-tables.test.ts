@@ -177,7 +177,7 @@ tables('a restore cancels a rebase', async () => {
 
 tables('no step of a rebase runs while a transaction uses the views', async () => {
   const [tango, numbers] = await withTable();
-  const { link, playback, largeViews } = viewsOf(tango);
+  const { host, playback, largeViews } = viewsOf(tango);
   let steps = 0;
   numbers.onRebaseStep = () => steps++;
   const reader = await logs.attach(tango);
@@ -188,7 +188,7 @@ tables('no step of a rebase runs while a transaction uses the views', async () =
   assert.is(largeViews.running, 1);
   await countCalls(playback, 'tryRunObjectCode', (attempts) => {
     playback.speculatively(() => {
-      while (attempts() < 3 && steps === 0) link.work();
+      while (attempts() < 3 && steps === 0) host.work();
     });
     assert.is(steps, 0);
   });
@@ -271,7 +271,7 @@ tables('after a restart, a new thread does not read the table from the file agai
   const tango = await logs.openWithThreads(options);
   const parts = (await numbersOf(tango)).table.byteLength / 1024;
   const other = await logs.attach(tango);
-  const file = viewsOf(other).link.client.memory.file!;
+  const file = viewsOf(other).host.client.memory.file!;
   const at = file.at.bind(file);
   const read = new Set<number>();
   file.at = (position, ignoresTrims) => {

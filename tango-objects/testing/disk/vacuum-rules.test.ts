@@ -174,10 +174,10 @@ test('waits for a feed of another process', async () => {
 });
 
 test('defers the trim of another process until the feed pin has reached it', async () => {
-  const { client, link } = viewsOf(await logs.open());
+  const { client, host } = viewsOf(await logs.open());
   const trims = new PendingTrims(client);
   const ends = [9, 10].map((position) => {
-    client.memory.views.pin(link.thread, position, PinKind.FEED);
+    client.memory.views.pin(host.thread, position, PinKind.FEED);
     trims.add(10);
     return trims.unpinnedEnd();
   });

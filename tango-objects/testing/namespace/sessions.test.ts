@@ -287,7 +287,7 @@ for (const link of LINKS) {
     // heartbeat.
     namespace.createSync('/later', 1, EPHEMERAL);
     const { views } = new LogMemory(tango.handle.buffers);
-    const place = viewsOf(other).link.thread;
+    const place = viewsOf(other).host.thread;
     const from = tango.log.tailSync();
     await other.close();
     assert.is(await codeOf(() => lock.acquire()), 'ERR_CLOSED');

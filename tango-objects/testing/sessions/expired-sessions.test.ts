@@ -67,7 +67,7 @@ for (const who of ['another thread', 'the thread itself']) {
     const { threads } = new LogMemory(tango.handle.buffers);
     // This table does not send notices.
     const views = new ViewTable(tango.handle.buffers.views);
-    const own = viewsOf(tango).link.thread;
+    const own = viewsOf(tango).host.thread;
     for (let i = 0; i < 3; i++) counter.addSync(1);
     assert.ok(views.endSession(own, views.beats(own)));
     const notices = threads.notices();

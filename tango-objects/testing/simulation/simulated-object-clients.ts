@@ -285,7 +285,7 @@ export class SimulatedObjectClients {
   #group(client: number, then = () => {}): void {
     const count = 2 + this.#random.below(GROUP_MAX - 1);
     this.#inFlight[client] += count;
-    this.#options.hosts[client].parts.link.atTickEnd(() => {
+    this.#options.hosts[client].parts.host.atTickEnd(() => {
       for (let i = 1; i < count; i++) this.#grouped(client);
       this.#grouped(client, then);
     });

@@ -1,17 +1,17 @@
-/** A minimal `ViewsLink` for a client of a test log, without a disk, an event loop or mailboxes. */
+/** A minimal `ViewsHost` for a client of a test log, without a disk, an event loop or mailboxes. */
 
 import { Deferred } from '../../../runtime/log/deferred.ts';
 import type { LogClient } from '../../../runtime/log/log-client.ts';
 import { OpenState } from '../../../runtime/log/open-state.ts';
 import type { Procedure } from '../../../runtime/log/procedure.ts';
-import type { ViewsLink } from '../../../runtime/objects/playback/thread-context.ts';
+import type { ViewsHost } from '../../../runtime/objects/playback/thread-context.ts';
 import { Views } from '../../../runtime/objects/views.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
 
 const nothing = (): undefined => {};
 
-export class MinimalLink implements ViewsLink {
+export class MinimalHost implements ViewsHost {
   readonly client: LogClient;
   readonly thread: ThreadIndex;
   readonly durableResults = undefined;
@@ -38,7 +38,7 @@ export class MinimalLink implements ViewsLink {
 
   views(compactAt: number): Views {
     const openState = new OpenState({ closed: () => false, notice: nothing });
-    return new Views({ link: this, openState, compactAt, types: [] });
+    return new Views({ host: this, openState, compactAt, types: [] });
   }
 
   run<T>(procedure: Procedure<T>): Promise<T> {

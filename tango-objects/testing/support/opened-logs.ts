@@ -102,8 +102,8 @@ export function viewsOf(tango: Tango): Views {
 
 /** Waits for `count` heartbeats of a client that has a session. */
 export async function heartbeats(tango: Tango, count: number): Promise<void> {
-  const { client, link } = viewsOf(tango);
-  const beats = (): number => client.memory.views.beats(link.thread);
+  const { client, host } = viewsOf(tango);
+  const beats = (): number => client.memory.views.beats(host.thread);
   for (let i = 0; i < count; i++) {
     const seen = beats();
     await until('a heartbeat', () => beats() !== seen);
@@ -112,7 +112,7 @@ export async function heartbeats(tango: Tango, count: number): Promise<void> {
 
 /** Ends a client's session, like a thread that detects a stall and dies before it announces the end. */
 export function expireSession(tango: Tango): void {
-  const { client, link } = viewsOf(tango);
+  const { client, host } = viewsOf(tango);
   const { views } = client.memory;
-  assert(views.endSession(link.thread, views.beats(link.thread)), 'the session ends');
+  assert(views.endSession(host.thread, views.beats(host.thread)), 'the session ends');
 }

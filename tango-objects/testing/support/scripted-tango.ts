@@ -112,17 +112,17 @@ export class ScriptedTango extends Tango {
 
   /** Synchronously trims the log below `position`. */
   trim(position: Position): void {
-    const { link } = this.#parts;
-    link.runSync(trimPrefix(link.client, position));
+    const { host } = this.#parts;
+    host.runSync(trimPrefix(host.client, position));
   }
 
   /** Holds `position` until the next `hold()` or `release()`. */
   hold(position: Position): void {
-    this.#parts.memory.views.hold(this.#parts.link.thread, position);
+    this.#parts.memory.views.hold(this.#parts.host.thread, position);
   }
 
   release(): void {
-    this.#parts.memory.views.release(this.#parts.link.thread);
+    this.#parts.memory.views.release(this.#parts.host.thread);
   }
 
   /** The lowest position that any thread holds, or Infinity if there is no hold. */
@@ -152,8 +152,8 @@ export class ScriptedTango extends Tango {
 
   /** Appends a system entry. */
   appendSystem(payload: Uint8Array): void {
-    const { link } = this.#parts;
-    link.runSync(appendSystemEntry(link.client, payload));
+    const { host } = this.#parts;
+    host.runSync(appendSystemEntry(host.client, payload));
   }
 
   /** Calls `before` whenever this client is about to load the trim mark. */
@@ -168,7 +168,7 @@ export class ScriptedTango extends Tango {
 
   /** Calls `before` just before this client's next fast-path append. */
   beforeFastAppend(before: () => void): void {
-    const { lanes } = this.#parts.link.client;
+    const { lanes } = this.#parts.host.client;
     const { tryAppend: append } = lanes;
     lanes.tryAppend = (...entry) => {
       lanes.tryAppend = append;
@@ -196,7 +196,7 @@ export class ScriptedTango extends Tango {
       completion: Completion<Position>,
     ) => void,
   ): void {
-    const { client } = this.#parts.link;
+    const { client } = this.#parts.host;
     const append = client.append.bind(client);
     const { lanes } = client;
     const atOnce = lanes.tryAppend.bind(lanes);
@@ -217,11 +217,11 @@ export class ScriptedTango extends Tango {
   }
 
   #append(records: readonly BatchRecord[], streams: readonly ObjectId[]): Position {
-    const { link } = this.#parts;
-    const payload = encodeBatch(link.client.incarnation, 0, records);
+    const { host } = this.#parts;
+    const payload = encodeBatch(host.client.incarnation, 0, records);
     const settled = new Deferred<Position>();
-    link.client.append(payload, streams, true, settled, EntryKind.OBJECTS);
-    link.drive(settled.isSettled);
+    host.client.append(payload, streams, true, settled, EntryKind.OBJECTS);
+    host.drive(settled.isSettled);
     return settled.take();
   }
 }

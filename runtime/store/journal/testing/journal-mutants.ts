@@ -114,7 +114,7 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
   {
     what: 'until() resolves before its result is on disk',
     file: 'runtime/objects/views',
-    edits: [['this.link.durableResults?.whenDurable(found) ?? found', 'found']],
+    edits: [['this.host.durableResults?.whenDurable(found) ?? found', 'found']],
     seenBy: [RESULTS, /what was found is on the disk/, { CASE: 'until() ends' }],
   },
   {
