@@ -23,7 +23,7 @@ import type { Program } from '../../../shared-memory/testing/interleavings/machi
 import { recording } from '../../../shared-memory/testing/interleavings/watched-memory.ts';
 import { hasHeartbeat } from '../../../shared-memory/view-table.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
-import { MinimalHost } from '../support/minimal-link.ts';
+import { MinimalHost } from '../support/minimal-host.ts';
 
 const notices = withCaseFilter(suite('notices interleavings'));
 

@@ -25,7 +25,7 @@ import { replace } from '../../../runtime/simulation/simulated-memory.ts';
 import { decodeBatch } from '../../../runtime/testing/decode-batch.ts';
 import { DECLINED } from '../../../shared-memory/lane.ts';
 import type { ThreadIndex } from '../../../shared-memory/thread-table.ts';
-import { MinimalHost } from '../support/minimal-link.ts';
+import { MinimalHost } from '../support/minimal-host.ts';
 import type { AgreementChecker } from './agreement-checker.ts';
 import { GroupedCalls } from './grouped-calls.ts';
 import { ListView, type ListWatcher } from './list-view.ts';
