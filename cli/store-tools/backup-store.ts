@@ -3,8 +3,7 @@ import { join, resolve } from 'node:path';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import { reportReads } from '../../runtime/read-only-log.ts';
 import { type Ownership, ownershipOfCopy } from '../../runtime/store/files/file-ownership.ts';
-import type { OpenFile } from '../../runtime/store/files/file-system.ts';
-import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
+import { type OpenFile, STORE_NAME } from '../../runtime/store/files/file-system.ts';
 import {
   installStore,
   NEW_NAME,

@@ -271,11 +271,6 @@ export class SimulatedLog extends TestLog {
     return this.value(this.run(client, procedure));
   }
 
-  /** Returns the index of the client with this incarnation, or -1 if there is none. */
-  clientOf(incarnation: number): number {
-    return this.clients.findIndex((client) => client.incarnation === incarnation);
-  }
-
   /** Whether every thread death so far has been detected. */
   get areAllExitsDetected(): boolean {
     const { threads } = this.memory;

@@ -19,8 +19,7 @@ import {
   sharedDiskFile,
   unlessMissing,
 } from './files/disk-folder.ts';
-import type { OpenFile, ReadableFile } from './files/file-system.ts';
-import { STORE_NAME } from './files/file-system.ts';
+import { type OpenFile, type ReadableFile, STORE_NAME } from './files/file-system.ts';
 import { TolerantFile } from './files/tolerant-file.ts';
 import { BATCH_HEADER_BYTES, RUN_BYTES } from './format/batch.ts';
 import type { StoreEnd } from './format/segment-writer.ts';

@@ -14,7 +14,7 @@ import {
   type Row,
   type ViewEntries,
 } from '../tables/table-access.ts';
-import type { OrderedKey } from './index-values.ts';
+import { type OrderedKey, reportedKey } from './index-row.ts';
 import { NumberList } from './number-list.ts';
 
 /** Receives the steps that roll back speculative changes. Undefined outside speculation. */
@@ -117,11 +117,7 @@ export class ChangedEntries<K> {
     const before = this.#addedById.get(keyIdOf(key));
     const isPresent = this.entries.added!.has(key);
     if (before === undefined && !isPresent) return;
-    // The map reports the key -0 as 0.
-    const added = before ?? {
-      key: key === 0 ? (0 as K) : key,
-      order: this.table.size + this.#added.length,
-    };
+    const added = before ?? { key: reportedKey(key), order: this.table.size + this.#added.length };
     this.#setAdded(added, isPresent);
     this.markOrder(added.order, undo);
     undo?.push(() => {

@@ -16,19 +16,6 @@ import { sortTextOf } from './sort-text.ts';
  */
 export type IndexValues = ObjectKey | ObjectKey[] | { readonly cause: unknown } | undefined;
 
-/** A key of the map, and its place in insertion order. */
-export interface OrderedKey<K> {
-  readonly key: K;
-  /** The key's entry number in the table, or a higher sequence number if the key was added later. */
-  readonly order: number;
-}
-
-/** An index has one row for each index value of each entry. */
-export interface IndexRow<K> extends OrderedKey<K> {
-  /** The index value, normalized by normalizeIndexValue(). */
-  readonly value: unknown;
-}
-
 /** The index value for entries whose index function threw. No real value encodes to the empty string. */
 export const FAILED = '';
 /** The sort text of a value that cannot be sorted. */

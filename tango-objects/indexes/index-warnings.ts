@@ -2,6 +2,7 @@
 import { inspect } from 'node:util';
 import { stackOf } from '../../common/tango-error.ts';
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
+import { GrowingMap } from '../collections/growing-map.ts';
 import type { IndexValues } from './index-values.ts';
 
 /** The number of entries that are reported for each index (docs/reference/objects.md). */
@@ -51,6 +52,30 @@ export class IndexWarnings {
     const names = `object=${this.#objectName()}, index=${index}`;
     const text = `${problem}: ${names}; change the version whenever the function changes`;
     process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_INDEX_CHANGED' });
+  }
+}
+
+/**
+ * The entries that one index leaves out and that no query has reported yet, by a number of the index's
+ * choice. A change does not report its entry, because it may be rolled back, or be an old change that is
+ * replayed.
+ */
+export class UnreportedEntries<T> {
+  readonly #entries: Partial<Record<IndexProblem, GrowingMap<number, T>>> = {};
+
+  add(problem: IndexProblem, number: number, entry: T): void {
+    (this.#entries[problem] ??= new GrowingMap()).set(number, entry);
+  }
+
+  delete(problem: IndexProblem, number: number): void {
+    this.#entries[problem]?.delete(number);
+  }
+
+  /** Removes and returns the entries that have this problem. */
+  take(problem: IndexProblem): Iterable<[number, T]> {
+    const entries = this.#entries[problem];
+    if (entries !== undefined) delete this.#entries[problem];
+    return entries ?? [];
   }
 }
 

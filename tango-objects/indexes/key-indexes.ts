@@ -25,10 +25,11 @@ import {
   type StoredIndexes,
 } from '../tables/table-attachments.ts';
 import type { IndexDefinition } from './index-definition.ts';
+import { type KeyOrder, reportedKey } from './index-row.ts';
 import { matchesSample } from './index-sample.ts';
 import { indexValuesOf, isEach } from './index-values.ts';
 import type { IndexWarnings } from './index-warnings.ts';
-import { type IndexedKey, type KeyOrder, MapIndex } from './map-index.ts';
+import { type IndexedKey, MapIndex } from './map-index.ts';
 import type { IndexUse } from './overlay-index.ts';
 import { type LoadedIndexes, OverlayIndexes, type WithoutPlayback } from './overlay-indexes.ts';
 import { attachmentVersion } from './stored-indexes.ts';
@@ -179,14 +180,12 @@ export class KeyIndexes<K, V> implements StoredIndexes {
 
   /** Indexes a new or changed entry. `value` returns the entry's value, and may throw. */
   set(key: K, value: () => V): void {
-    if (!this.#isTracking) return;
-    if (this.#overlay !== undefined) return this.#overlay.mark(key, this.#undo);
+    if (this.#tryDefer(key)) return;
     const id = keyIdOf(key);
     const existing = this.#records.get(id);
     const indexValues = this.#definitions.map((index) => indexValuesOf(index, key, value));
     this.#put(id, {
-      // The map reports the key -0 as 0.
-      key: existing?.key ?? (key === 0 ? (0 as K) : key),
+      key: existing?.key ?? reportedKey(key),
       order: existing?.order ?? this.#nextOrder++,
       indexValues,
     });
@@ -194,15 +193,13 @@ export class KeyIndexes<K, V> implements StoredIndexes {
 
   /** Updates the indexes after the key's deadline or the location of its value has changed. */
   touch(key: K): void {
-    if (!this.#isTracking) return;
-    if (this.#overlay !== undefined) return this.#overlay.mark(key, this.#undo);
+    if (this.#tryDefer(key)) return;
     const id = keyIdOf(key);
     this.#put(id, this.#records.get(id));
   }
 
   delete(key: K): void {
-    if (!this.#isTracking) return;
-    if (this.#overlay !== undefined) return this.#overlay.mark(key, this.#undo);
+    if (this.#tryDefer(key)) return;
     this.#put(keyIdOf(key), undefined);
   }
 
@@ -213,8 +210,7 @@ export class KeyIndexes<K, V> implements StoredIndexes {
 
   /** Like set(), for the entry's stored value. A packed value is decoded once for all indexes. */
   setStored(key: K, stored: unknown): void {
-    if (!this.#isTracking) return;
-    if (this.#overlay !== undefined) return this.#overlay.mark(key, this.#undo);
+    if (this.#tryDefer(key)) return;
     const decoded = unpacked(stored);
     this.set(key, () => this.#decode(decoded));
   }
@@ -227,9 +223,8 @@ export class KeyIndexes<K, V> implements StoredIndexes {
 
   /** Like setStored() or delete(), according to the key's current entry. */
   refresh(key: K): void {
-    if (!this.#isTracking) return;
-    if (this.#overlay !== undefined) this.#overlay.mark(key, this.#undo);
-    else if (this.#entries.has(key)) this.setStored(key, this.#entries.get(key));
+    if (this.#tryDefer(key)) return;
+    if (this.#entries.has(key)) this.setStored(key, this.#entries.get(key));
     else this.delete(key);
   }
 
@@ -274,6 +269,14 @@ export class KeyIndexes<K, V> implements StoredIndexes {
   /** Whether the sample of a later table has shown that these rows may come from another function. */
   get isStale(): boolean {
     return this.#staleCount < (this.#warnings?.staleIndexes.size ?? 0);
+  }
+
+  /** Leaves a changed key to the first query or to the overlay. Returns false if the key needs a record. */
+  #tryDefer(key: K): boolean {
+    if (!this.#isTracking) return true;
+    if (this.#overlay === undefined) return false;
+    this.#overlay.mark(key, this.#undo);
+    return true;
   }
 
   /** Builds the indexes that have these positions among the definitions. */

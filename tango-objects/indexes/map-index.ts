@@ -5,21 +5,20 @@
 
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
-import { compareKeys } from '../collections/key-order.ts';
 import type { KeyRange } from '../collections/key-range.ts';
 import { RangeCursor } from '../collections/range-cursor.ts';
 import type { QueryCursor, RowShape } from '../collections/ranked-cursor.ts';
 import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { VersionedEntries } from '../collections/versioned-entries.ts';
 import {
-  FAILED,
   type IndexRow,
-  type IndexValues,
+  type KeyOrder,
   type OrderedKey,
-  orderedValue,
-} from './index-values.ts';
-import type { IndexProblem, IndexWarnings } from './index-warnings.ts';
-import { WHOLE_ROWS } from './merged-index-cursor.ts';
+  rowOrderOf,
+  WHOLE_ROWS,
+} from './index-row.ts';
+import { FAILED, type IndexValues, orderedValue } from './index-values.ts';
+import { type IndexProblem, type IndexWarnings, UnreportedEntries } from './index-warnings.ts';
 
 /** What the indexes store about one key of the map. */
 export interface IndexedKey<K> extends OrderedKey<K> {
@@ -29,8 +28,6 @@ export interface IndexedKey<K> extends OrderedKey<K> {
 
 /** The keys with one index value, by their `order`. Often there is only one key, which needs no map. */
 type Bucket<K> = IndexedKey<K> | GrowingMap<number, IndexedKey<K>>;
-
-export type KeyOrder<K> = (one: OrderedKey<K>, other: OrderedKey<K>) => number;
 
 /** Lets a RangeCursor read the sorted tree of an index, with the map's keys as its keys. */
 const MAP_KEYS: RowShape = { ...WHOLE_ROWS, key: ({ key }: IndexRow<unknown>) => key };
@@ -42,13 +39,8 @@ export class MapIndex<K> {
   readonly #order: KeyOrder<K>;
   readonly #entries: VersionedEntries<K, unknown>;
   readonly #warnings: IndexWarnings | undefined;
-  /**
-   * The entries that are left out and that no query has reported yet, by their `order`. A change does not
-   * report its entry, because it may be rolled back, or be an old change that is replayed.
-   */
-  readonly #unreported: Partial<Record<IndexProblem, GrowingMap<number, IndexedKey<K>>>> = {};
-  readonly #compareRows = (one: IndexRow<K>, other: IndexRow<K>): number =>
-    compareKeys(one.value, other.value) || this.#order(one, other);
+  /** The records that are left out, by their `order`. */
+  readonly #unreported = new UnreportedEntries<IndexedKey<K>>();
   readonly #keysByValue = new GrowingMap<ObjectKey, Bucket<K>>();
   /**
    * The sorted tree, or undefined until a range needs it. It also holds the entries' values and deadlines,
@@ -84,7 +76,7 @@ export class MapIndex<K> {
   }
 
   #add(record: IndexedKey<K>, indexValue: ObjectKey): void {
-    if (indexValue === FAILED) return this.#leaveOut('failed', record);
+    if (indexValue === FAILED) return this.#unreported.add('failed', record.order, record);
     const bucket = this.#keysByValue.get(indexValue);
     if (bucket instanceof GrowingMap) bucket.set(record.order, record);
     else if (bucket === undefined || bucket.order === record.order)
@@ -96,12 +88,12 @@ export class MapIndex<K> {
     }
     if (this.#ordered === undefined) return;
     const value = orderedValue(indexValue);
-    if (value === undefined) this.#leaveOut('unsortable', record);
+    if (value === undefined) this.#unreported.add('unsortable', record.order, record);
     else this.#setRow(this.#ordered, rowOf(value, record));
   }
 
   #remove(record: IndexedKey<K>, indexValue: ObjectKey): void {
-    if (indexValue === FAILED) return void this.#unreported.failed?.delete(record.order);
+    if (indexValue === FAILED) return this.#unreported.delete('failed', record.order);
     const bucket = this.#keysByValue.get(indexValue);
     if (bucket instanceof GrowingMap) bucket.delete(record.order);
     // An `each` index may list a value twice, so the record may be gone already.
@@ -110,7 +102,7 @@ export class MapIndex<K> {
     if (isEmpty) this.#keysByValue.delete(indexValue);
     if (this.#ordered === undefined) return;
     const value = orderedValue(indexValue);
-    if (value === undefined) this.#unreported.unsortable?.delete(record.order);
+    if (value === undefined) this.#unreported.delete('unsortable', record.order);
     else this.#ordered.delete(rowOf(value, record));
   }
 
@@ -142,12 +134,13 @@ export class MapIndex<K> {
     for (const [indexValue, bucket] of this.#keysByValue) {
       const value = orderedValue(indexValue);
       for (const record of recordsIn(bucket)) {
-        if (value === undefined) this.#leaveOut('unsortable', record);
+        if (value === undefined) this.#unreported.add('unsortable', record.order, record);
         else rows.push(rowOf(value, record));
       }
     }
-    const ordered = new SortedEntries<IndexRow<K>, unknown>(this.#compareRows);
-    for (const row of rows.sort(this.#compareRows)) this.#setRow(ordered, row);
+    const compare = rowOrderOf(this.#order);
+    const ordered = new SortedEntries<IndexRow<K>, unknown>(compare);
+    for (const row of rows.sort(compare)) this.#setRow(ordered, row);
     return ordered;
   }
 
@@ -161,16 +154,9 @@ export class MapIndex<K> {
     return [typeof indexValues === 'string' ? indexValues : FAILED];
   }
 
-  #leaveOut(problem: IndexProblem, record: IndexedKey<K>): void {
-    (this.#unreported[problem] ??= new GrowingMap()).set(record.order, record);
-  }
-
   /** Warns about the entries that have been left out for this reason since the last call. */
   #report(problem: IndexProblem): void {
-    const records = this.#unreported[problem];
-    if (records === undefined) return;
-    delete this.#unreported[problem];
-    for (const [, { key, indexValues }] of records)
+    for (const [, { key, indexValues }] of this.#unreported.take(problem))
       if (!this.#warnings?.report(this.#name, key, problem, () => indexValues[this.#number])) break;
   }
 }

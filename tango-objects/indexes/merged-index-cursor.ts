@@ -3,20 +3,12 @@
  * the entries that have changed since. RankedCursor documents the methods.
  */
 import { countWhile } from '../../common/binary-search.ts';
-import type { QueryCursor, RankedCursor, RowShape } from '../collections/ranked-cursor.ts';
+import type { QueryCursor, RankedCursor } from '../collections/ranked-cursor.ts';
 import { BEFORE_ALL_DEADLINES } from '../collections/versioned-entries.ts';
-import type { IndexRow } from './index-values.ts';
+import type { IndexRow, RowOrder } from './index-row.ts';
 
 /** One of the two sorted sequences. Its `key` is a row of the index, and its `value` is the stored value. */
 type RowCursor<K> = RankedCursor<IndexRow<K>, unknown>;
-
-/** The shape that both sequences must use. */
-export const WHOLE_ROWS: RowShape = {
-  bound: ({ value }: IndexRow<unknown>) => value,
-  key: (row) => row,
-};
-
-type RowOrder<K> = (one: IndexRow<K>, other: IndexRow<K>) => number;
 
 export class MergedIndexCursor<K> implements QueryCursor<K, unknown> {
   /** An index does not store versions. */

@@ -5,22 +5,16 @@
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { type IndexValueCache, NOT_CACHED } from '../../shared-memory/index-value-cache.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
-import { compareKeys } from '../collections/key-order.ts';
 import type { KeyRange } from '../collections/key-range.ts';
 import type { QueryCursor } from '../collections/ranked-cursor.ts';
 import { PackedRow } from '../tables/packed-rows.ts';
 import type { Row } from '../tables/table-access.ts';
+import { randomSeed } from '../tables/table-layout.ts';
 import type { ChangedEntries } from './changed-entries.ts';
 import { HashedRows } from './hashed-rows.ts';
-import {
-  type IndexRow,
-  type IndexValues,
-  indexValuesOf,
-  type OrderedKey,
-  sortTextFor,
-} from './index-values.ts';
-import type { IndexProblem, IndexWarnings } from './index-warnings.ts';
-import type { KeyOrder } from './map-index.ts';
+import { type KeyOrder, type OrderedKey, type RowOrder, rowOrderOf } from './index-row.ts';
+import { type IndexValues, indexValuesOf, sortTextFor } from './index-values.ts';
+import { type IndexProblem, type IndexWarnings, UnreportedEntries } from './index-warnings.ts';
 import { MergedIndexCursor } from './merged-index-cursor.ts';
 import { NumberList } from './number-list.ts';
 import { SortedChanges, type ValueRef } from './sorted-changes.ts';
@@ -56,16 +50,14 @@ export class OverlayIndex<K, V> {
   /** Each changed entry's list in the cache, or else its values, by its number (see ChangedEntries). */
   readonly #lists = new NumberList();
   readonly #uncached = new GrowingMap<number, ObjectKey | readonly ObjectKey[]>();
-  /** With a random seed, values from untrusted input cannot be chosen to collide. */
-  readonly #seed = crypto.getRandomValues(new Int32Array(1))[0];
+  readonly #seed = randomSeed() | 0;
   /** The place of a row is its row in the cache, or its position among the entry's uncached values. */
   #hashed: HashedRows | undefined;
   #sorted: SortedChanges<K> | undefined;
-  /** The entries that are left out and that no query has reported yet, by their number. */
-  readonly #unreported: Partial<Record<IndexProblem, GrowingMap<number, IndexValues>>> = {};
+  /** The errors of the changed entries that are left out, by their number. */
+  readonly #unreported = new UnreportedEntries<IndexValues>();
   readonly #isTableReported = { failed: false, unsortable: false };
-  readonly #compareRows = (one: IndexRow<K>, other: IndexRow<K>): number =>
-    compareKeys(one.value, other.value) || this.#context.order(one, other);
+  readonly #compareRows: RowOrder<K>;
 
   /** @param sharedName The name under which threads share the index, if it has a version. */
   constructor(
@@ -77,6 +69,7 @@ export class OverlayIndex<K, V> {
     this.table = table;
     this.#name = name;
     this.#context = context;
+    this.#compareRows = rowOrderOf(context.order);
     this.#cacheName = sharedName === undefined ? undefined : context.cache.numberOf(sharedName);
   }
 
@@ -103,8 +96,8 @@ export class OverlayIndex<K, V> {
     for (const value of values)
       this.#sorted?.remove(value, this.#context.changed.orders.get(number));
     this.#hashed?.remove(number, values.length);
-    this.#unreported.failed?.delete(number);
-    this.#unreported.unsortable?.delete(number);
+    this.#unreported.delete('failed', number);
+    this.#unreported.delete('unsortable', number);
     this.#uncached.delete(number);
     this.#lists.set(number, ABSENT);
   }
@@ -164,7 +157,7 @@ export class OverlayIndex<K, V> {
     const { key, order } = this.#keyOf(number);
     const result = indexValuesOf(this.table.definition, key, value) ?? NO_VALUES;
     if (typeof result === 'object' && 'cause' in result) {
-      this.#leaveOut('failed', number, result);
+      this.#unreported.add('failed', number, result);
       return UNCACHED;
     }
     if (slot !== NOT_CACHED) {
@@ -219,11 +212,8 @@ export class OverlayIndex<K, V> {
   #sort(sorted: SortedChanges<K>, number: number, row: Row, values: readonly ValueRef[]): void {
     const order = this.#context.changed.orders.get(number);
     for (let i = 0; i < values.length; i++)
-      if (!sorted.tryAdd(values[i], order, row)) this.#leaveOut('unsortable', number, undefined);
-  }
-
-  #leaveOut(problem: IndexProblem, number: number, failure: IndexValues): void {
-    (this.#unreported[problem] ??= new GrowingMap()).set(number, failure);
+      if (!sorted.tryAdd(values[i], order, row))
+        this.#unreported.add('unsortable', number, undefined);
   }
 
   /** Warns about the entries that have been left out for this reason since the last call. */
@@ -234,10 +224,7 @@ export class OverlayIndex<K, V> {
       for (const row of this.table.rowsWith(problem))
         if (!warnings?.report(this.#name, row.key, problem, () => row.indexValues())) break;
     }
-    const failures = this.#unreported[problem];
-    if (failures === undefined) return;
-    delete this.#unreported[problem];
-    for (const [number, failure] of failures)
+    for (const [number, failure] of this.#unreported.take(problem))
       if (!warnings?.report(this.#name, this.#keyOf(number).key, problem, () => failure)) break;
   }
 }

@@ -9,14 +9,8 @@ import { SortedEntries } from '../collections/sorted-entries.ts';
 import type { SortedNode } from '../collections/sorted-node.ts';
 import type { ChangedRows, Row } from '../tables/table-access.ts';
 import type { ChangedEntries } from './changed-entries.ts';
-import {
-  type IndexRow,
-  type OrderedKey,
-  orderedValue,
-  sortTextFor,
-  UNSORTABLE,
-} from './index-values.ts';
-import type { KeyOrder } from './map-index.ts';
+import type { IndexRow, KeyOrder, OrderedKey } from './index-row.ts';
+import { orderedValue, sortTextFor, UNSORTABLE } from './index-values.ts';
 import { sortTextAfter, sortTextAfterPrefix, sortTextOf } from './sort-text.ts';
 
 /** An index value: its row in the cache, or the value itself if it is not cached. */

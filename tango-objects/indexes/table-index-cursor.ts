@@ -3,9 +3,8 @@ import { countWhile } from '../../common/binary-search.ts';
 import type { KeyRange } from '../collections/key-range.ts';
 import { RankedCursor, type RankedKeys } from '../collections/ranked-cursor.ts';
 import { NEVER } from '../collections/versioned-entries.ts';
-import type { IndexRow } from './index-values.ts';
+import { type IndexRow, WHOLE_ROWS } from './index-row.ts';
 import type { LiveRanks } from './live-ranks.ts';
-import { WHOLE_ROWS } from './merged-index-cursor.ts';
 import type { TableIndex, TableRow } from './table-index.ts';
 import { BLOCK_RANKS } from './table-index-rows.ts';
 

@@ -6,7 +6,8 @@
 import type { ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { compareKeys, containsBytes } from '../collections/key-order.ts';
 import type { IndexDefinition } from './index-definition.ts';
-import { type IndexRow, type IndexValues, indexValuesOf, orderedValue } from './index-values.ts';
+import type { IndexRow } from './index-row.ts';
+import { type IndexValues, indexValuesOf, orderedValue } from './index-values.ts';
 import type { IndexProblem } from './index-warnings.ts';
 import { LiveRanks } from './live-ranks.ts';
 import type { IndexedTable } from './table-index-builder.ts';

@@ -9,8 +9,13 @@ import { assert } from '../../../shared-memory/assert.ts';
 import { closedError } from '../../log/open-state.ts';
 import { retryWhileBusy } from './busy-files.ts';
 import { copyOwnership, type Ownership, PRIVATE_MODE } from './file-ownership.ts';
-import type { Folder, OpenFile, ReadableFile, StoreFolder } from './file-system.ts';
-import { STORE_NAME } from './file-system.ts';
+import {
+  type Folder,
+  type OpenFile,
+  type ReadableFile,
+  STORE_NAME,
+  type StoreFolder,
+} from './file-system.ts';
 
 /** The device and inode numbers, which identify a file among those that currently exist. */
 export interface FileIdentity {

@@ -1,7 +1,12 @@
 /** Creates and opens the single file of a store. A new file is built under NEW_NAME and then renamed. */
 import type { Ownership } from '../files/file-ownership.ts';
-import type { Folder, OpenFile, StoreFolder } from '../files/file-system.ts';
-import { STORE_NAME, writeFully } from '../files/file-system.ts';
+import {
+  type Folder,
+  type OpenFile,
+  STORE_NAME,
+  type StoreFolder,
+  writeFully,
+} from '../files/file-system.ts';
 import { SEGMENTS_MIN, writeZeros } from './segments.ts';
 import { encodeShape, readHeader, SHAPE_BYTES, type StoreShape } from './store-shape.ts';
 

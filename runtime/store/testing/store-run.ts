@@ -5,8 +5,7 @@
 
 import type { Random } from '../../../actors/simulation/random.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import type { OpenFile } from '../files/file-system.ts';
-import { STORE_NAME } from '../files/file-system.ts';
+import { type OpenFile, STORE_NAME } from '../files/file-system.ts';
 import { Absent, BATCH_HEADER_BYTES } from '../format/batch.ts';
 import { BatchWriter } from '../format/batch-writer.ts';
 import { SegmentWriter } from '../format/segment-writer.ts';

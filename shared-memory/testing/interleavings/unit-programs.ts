@@ -1,5 +1,5 @@
 /** A minimal storage unit, and helpers that the explored programs use to write and read it. */
-import { ENTRY_HEADER_BYTES, ENTRY_HEADER_WORDS, EntryKind } from '../../entry-layout.ts';
+import { ENTRY_HEADER_WORDS, EntryKind } from '../../entry-layout.ts';
 import { stageHeader } from '../../entry-writer.ts';
 import { REFERENCE_SHIFT, SlotOutcome } from '../../slots-layout.ts';
 import { allocateUnit, UnitMemory, type UnitSizes } from '../../unit-memory.ts';
@@ -64,5 +64,3 @@ export function readEntry(
 
 export const payloadOf = (content: number): number[] =>
   Array.from({ length: PAYLOAD_WORDS }, () => content);
-
-export const ENTRY_BYTES = ENTRY_HEADER_BYTES + PAYLOAD_WORDS * WORD_BYTES;

@@ -140,8 +140,8 @@ export const SHARED_CHANGE_MUTANTS: readonly Mutant[] = [
     file: INDEX,
     edits: [
       [
-        "this.#leaveOut('failed', number, result);",
-        "this.#leaveOut('failed', number, result); this.#context.cache.publish(slot, order, [], []);",
+        "this.#unreported.add('failed', number, result);",
+        "this.#unreported.add('failed', number, result); this.#context.cache.publish(slot, order, [], []);",
       ],
     ],
     seenBy: [SHARED, 'is not shared'],

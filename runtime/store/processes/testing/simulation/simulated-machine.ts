@@ -7,8 +7,7 @@
  */
 import type { Random } from '../../../../../actors/simulation/random.ts';
 import { assert } from '../../../../../shared-memory/assert.ts';
-import type { OpenFile } from '../../../files/file-system.ts';
-import { STORE_NAME } from '../../../files/file-system.ts';
+import { type OpenFile, STORE_NAME } from '../../../files/file-system.ts';
 import type { SimulatedDisk } from '../../../testing/simulated-disk.ts';
 import { SimulatedLeases } from './simulated-leases.ts';
 import { SimulatedLocks } from './simulated-locks.ts';
