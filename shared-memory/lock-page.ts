@@ -1,6 +1,6 @@
 /**
- * The lock page of a shared store: memory that its processes map (runtime/store/processes/page-lock.ts). Nothing in
- * it outlives them. Each thread that uses the page has an id.
+ * The lock page of a shared store: memory that its processes map (runtime/store/processes/page-lock.ts).
+ * Nothing in it outlives them. Each thread that uses the page has an id.
  *
  *    0 +---------------------------------------------------------------+
  *      | the page's number and nonce, the last id, and the exemption   |

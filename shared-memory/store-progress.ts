@@ -1,7 +1,7 @@
 /**
  * One process's progress through a shared store, that is, a store that several processes have open
- * (runtime/store/processes/). Any thread may write any field. If it dies at any point, a field is at worst out of
- * date.
+ * (runtime/store/processes/). Any thread may write any field. If it dies at any point, a field is at worst
+ * out of date.
  *
  *    0 +---------------------------------------------------------------+
  *      | the fields below, 64 bits each                                |

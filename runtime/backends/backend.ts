@@ -127,8 +127,8 @@ export interface Backend {
  */
 export interface BackendClient {
   /**
-   * The options that determine how the thread's ClientHost appends and waits for durability. They are plain fields
-   * rather than methods of this interface, because they are read on hot paths.
+   * The options that determine how the thread's ClientHost appends and waits for durability. They are plain
+   * fields rather than methods of this interface, because they are read on hot paths.
    */
   readonly hostOptions: Pick<ClientHostOptions, 'upstream' | 'ownStep' | 'waitsForDisk'>;
 
@@ -153,7 +153,9 @@ export interface BackendClient {
    */
   beforeDetach(host: ClientHost): Promise<TangoError | undefined>;
 
-  /** Resolves once the client's files are closed. Call it AFTER the ClientHost has left. It must not reject. */
+  /**
+   * Resolves once the client's files are closed. Call it AFTER the ClientHost has left. It must not reject.
+   */
   close?(): Promise<unknown>;
 }
 

@@ -1,8 +1,8 @@
 /**
  * The backend of a log in a directory that one process has locked. Threads append to shared memory first. The
  * journal, on the backend thread, then writes the entries to the store's file and advances the durable mark.
- * A thread that waits for the disk may do that itself (journal/caller-step.ts). The file format and the
- * journal are in runtime/store/ and runtime/store/journal/, which are loaded on demand.
+ * A thread that waits for the disk may do that itself (store/journal/caller-step.ts). The file format and the
+ * journal are in runtime/store/, which is loaded on demand.
  */
 import { isMainThread } from 'node:worker_threads';
 import type { HostedActors } from '../../actors/actor-thread.ts';

@@ -7,7 +7,8 @@
  * migration fails. If it succeeds, the lock is never released.
  *
  * A log on disk also gets a marker file (StoreMove), which records that the copy may have become the log.
- * The caller holds the directory's lock, so no other process has the store open (store/migration-lock.ts).
+ * The caller holds the directory's lock, so no other process has the store open
+ * (store/locks/migration-lock.ts).
  */
 import { randomUUID } from 'node:crypto';
 import { footprintMax, type LogMemory, limitOf, unitSizesFor } from '../../actors/log-memory.ts';

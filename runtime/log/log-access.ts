@@ -41,7 +41,8 @@ export interface AppendRequest {
 
 /**
  * A thread's access to a log that other processes share, of which this process's memory is a copy. See
- * runtime/cluster/gateway-calls.ts for etcd, and runtime/store/processes/shared-file-client.ts for a shared store.
+ * runtime/cluster/gateway-calls.ts for etcd, and runtime/store/processes/shared-file-client.ts for a shared
+ * store.
  */
 export interface Upstream {
   /** The additional calls that only a shared store supports. */
@@ -75,7 +76,10 @@ export interface FastAppender {
   ): number;
 }
 
-/** The longest reservation in a shared store. It is part of the file format: see runtime/store/format/batch.ts. */
+/**
+ * The longest reservation in a shared store. It is part of the file format: see
+ * runtime/store/format/batch.ts.
+ */
 export const RESERVED_MS_MAX = 1000;
 
 /** The calls that are specific to a shared store: a directory that several processes have open. */

@@ -32,7 +32,7 @@ export interface LogToCopy {
   readonly client: LogClient;
   run<T>(procedure: Procedure<T>): Promise<T>;
   readonly holds: { hold(position: Position): void; release(position: Position): void };
-  /** Records in the log that objects have lost changes to a trim, if so. Run it BEFORE reading the tail. */
+  /** If objects have lost changes to a trim, records that in the log. Run it BEFORE reading the tail. */
   recordLoss(client: LogClient): Procedure<void>;
 }
 

@@ -1,7 +1,7 @@
 /**
  * The entries of a HashTable, addressed by number and stored in copy-on-write slabs of SLAB_SIZE entries.
  * A deleted entry remains as a tombstone.
- * map/versioned-entries.ts defines "version", "deadline" and "due".
+ * versioned-entries.ts defines "version", "deadline" and "due".
  *
  * A cursor refers to the slabs as they were when it was created. Cursors are not tracked and need not be
  * closed: an abandoned cursor only causes one copy of each slab that is modified later.

@@ -36,7 +36,7 @@ const COMPACTION_STEP = 4;
  *   #entries          entry number ─▶ key · value · version · deadline, in insertion order
  *
  * Deleting an entry leaves a tombstone. Incremental compaction starts when tombstones outnumber entries.
- * VersionedEntries in map/versioned-entries.ts documents `earliest`, deadline() and due().
+ * VersionedEntries in versioned-entries.ts documents `earliest`, deadline() and due().
  */
 export class HashTable<K, V> implements Iterable<[key: K, value: V, version: number]> {
   /** While this list is set, each change appends its undo step, and compaction is paused. */

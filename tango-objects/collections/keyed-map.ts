@@ -1,6 +1,6 @@
 /**
  * The storage behind unsorted maps, sets and other keyed state. Object keys are compared by content, and
- * changes can be rolled back. VersionedEntries in map/versioned-entries.ts documents the methods.
+ * changes can be rolled back. VersionedEntries in versioned-entries.ts documents the methods.
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { decodeKey, encodeKey } from '../../runtime/objects/values/object-key.ts';

@@ -1,7 +1,7 @@
 /**
  * The entries of a sorted map or a sorted index, in a copy-on-write B+ tree with subtree counts. An entry's
  * rank is the number of entries before it. sorted-node.ts describes the rows of a node, and
- * VersionedEntries in map/versioned-entries.ts documents the methods that this class shares with KeyedMap.
+ * VersionedEntries in versioned-entries.ts documents the methods that this class shares with KeyedMap.
  */
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { compareKeys } from './key-order.ts';

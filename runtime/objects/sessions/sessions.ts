@@ -13,8 +13,8 @@
  *
  * If several processes share the log, each process detects the stalls of its own threads and reports its live
  * sessions, and this class reads those reports from the process table. In a shared store, the housekeeper's
- * thread reports them (runtime/store/processes/process-watch.ts). With etcd, the gateway does, because only it
- * knows when all of a thread's appends are in the log (runtime/cluster/gateway.ts).
+ * thread reports them (runtime/store/processes/process-watch.ts). With etcd, the gateway does, because only
+ * it knows when all of a thread's appends are in the log (runtime/cluster/gateway.ts).
  */
 
 import type { SessionState } from '../../../shared-memory/process-table.ts';

@@ -28,8 +28,9 @@ export interface StoreLocation {
 }
 
 /**
- * Returns the function with which a thread's ClientHost creates its CallerStep. An attached thread opens the file
- * itself: a failed sync is reported once per open file, and the thread may die before it has passed that on.
+ * Returns the function with which a thread's ClientHost creates its CallerStep. An attached thread opens the
+ * file itself: a failed sync is reported once per open file, and the thread may die before it has passed that
+ * on.
  */
 export function callerSteps(
   { directory, file }: StoreLocation,

@@ -2,7 +2,7 @@
  * The jobs of a JobTable. An entry is replaced, never mutated, because the undo log and checkpoints in
  * progress share it.
  *
- * The vocabulary of this folder (docs/reference/jobs.md describes the behaviour):
+ * The vocabulary of jobs/ (docs/reference/jobs.md describes the behaviour):
  *
  *   take      To assign the next due job to a thread, which starts an attempt.
  *   worker    The session id under which a thread took a job. The job belongs to the thread, not the session.

@@ -3,7 +3,7 @@
  * the operation. The meaning of a code never changes: new behaviour gets a new code, and the old code is
  * still replayed (format-1-rules.ts).
  *
- * In this folder, "format 1" means the encoding of jobs in stores that are labelled format 1. See
+ * In jobs/, "format 1" means the encoding of jobs in stores that are labelled format 1. See
  * docs/reference/format.md.
  */
 import { type UnknownFormatError, unknownFormat } from '../../../common/unknown-format.ts';
