@@ -60,4 +60,22 @@ for (const [how, repeats] of someOf(Object.entries(TRIALS), 1)) {
   });
 }
 
+points('passes its warm-up to the process of a trial', async () => {
+  // Only a warm-up of fixed duration yields a cold rate, and this point would not have one by itself.
+  const knobs = { clientsAs: 'processes', durability: 'later', clients: 1, records: 10 };
+  const row = { name: 'cold', unit: 'calls/s', figure: 'cold_rate_per_s', parameters: {} };
+  const rows = () => [{ ...row, workload: 'ycsb', knobs }];
+  const experiment = pointsExperiment({
+    name: 'x',
+    title: 'X',
+    description: '',
+    parameters: {},
+    rows,
+  });
+  const values = { warmUpMs: 50, seconds: 0.5, repeats: 2, budgetSeconds: 0.001 };
+  const running = runExperiment(experiment, 'quick', undefined, values);
+  const { results } = await within(EXPERIMENT_MS_MAX, 'an experiment', running);
+  assert.ok(Number.isFinite(results[0].value));
+});
+
 points.run();

@@ -11,7 +11,7 @@ import { interruptible } from '../../common/interrupts.ts';
 import { UsageError } from '../../common/text/option-values.ts';
 import { sumOfWork, type Work } from '../harness/evidence.ts';
 import type { Experiment, ParameterValues, Report, Result } from '../harness/experiment.ts';
-import { isSelected } from '../harness/experiment.ts';
+import { isWanted } from '../harness/experiment.ts';
 import { latencyFromPercentiles, spreadOf } from '../harness/measure.ts';
 import { mergeNotes } from '../sweep/measured-run.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
@@ -61,6 +61,8 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Point
 const TRIALS = {
   /** The duration of a trial. */
   seconds: { quick: 0.03, full: 0.5 },
+  /** The duration of the warm-up, for every store. With 0, the workload decides. */
+  warmUpMs: { quick: 0, full: 0 },
   /** The maximum number of trials per point. */
   repeats: { quick: 1, full: 3 },
   /** The points are not repeated if that would exceed this total time. 0 means no limit. */
@@ -92,20 +94,20 @@ export function pointsExperiment<P extends ExperimentParameters>(
     ...plan,
     parameters: { ...TRIALS, ...plan.parameters },
     async run(values, report) {
-      const { seconds, repeats, budgetSeconds } = values as ParameterValues<typeof TRIALS>;
+      const { seconds, warmUpMs, repeats, budgetSeconds } = values as ParameterValues<
+        typeof TRIALS
+      >;
       const deadlineMs = performance.now() + 1000 * (budgetSeconds || Number.POSITIVE_INFINITY);
       const rows = await plan.rows(values as ParameterValues<P>, report);
       const points = new Points(report);
-      const { only } = values as { only?: readonly string[] };
-      const wanted = rows.filter((row) => only?.some((one) => isSelected(row, one)) ?? true);
-      const measured = wanted.filter((row) => points.add(row));
+      const measured = rows.filter((row) => isWanted(row, values) && points.add(row));
       for (const { peers = {}, limit } of measured) {
         if (typeof limit === 'object') points.add(limit);
         for (const peer of Object.values(peers)) points.add(peer);
       }
       if (repeats === 1 && seconds < SMOKE_SECONDS_LIMIT)
         await points.runSmokeTrials(seconds, measured);
-      else await points.measure({ seconds, repeats, deadlineMs }, measured);
+      else await points.measure({ seconds, warmUpMs, repeats, deadlineMs }, measured);
       for (const row of measured) {
         const trials = points.trialsOf(row) ?? [];
         const work = sumOfWork(trials.map((trial) => workOf(row, trial, seconds)));
@@ -118,6 +120,7 @@ export function pointsExperiment<P extends ExperimentParameters>(
 
 interface Schedule {
   readonly seconds: number;
+  readonly warmUpMs: number;
   readonly repeats: number;
   readonly deadlineMs: number;
 }
@@ -188,7 +191,9 @@ class Points {
    * Runs every point once, and repeats all points while another repeat fits before the deadline. Rejects if
    * the trial of a row fails, and on an interrupt. The failure of a peer or a limit becomes a note.
    */
-  async measure({ seconds, repeats, deadlineMs }: Schedule, rows: readonly Row[]): Promise<void> {
+  async measure(schedule: Schedule, rows: readonly Row[]): Promise<void> {
+    const { seconds, repeats, deadlineMs } = schedule;
+    const warmUpMs = schedule.warmUpMs || undefined;
     await interruptible(INTERRUPTS, async (stop) => {
       const all = [...this.#points];
       for (let repeat = 1; repeat <= repeats; repeat++) {
@@ -197,7 +202,7 @@ class Points {
         for (const [i, planned] of order.entries()) {
           const [key, trial] = all[planned.point];
           this.#report.progress(`point ${i + 1} of ${all.length}, repeat ${repeat}`);
-          const outcome = await runTrial({ ...trial, repeat, seconds }, { stop });
+          const outcome = await runTrial({ ...trial, repeat, seconds }, { stop, warmUpMs });
           if (outcome === 'interrupted') throw new Error('the experiment was interrupted');
           if ('failure' in outcome) {
             const label = labelOf(trial.point, Object.keys(trial.point.knobs));

@@ -94,6 +94,12 @@ export function isSelected(result: Pick<Result, 'name' | 'parameters'>, selector
   return name === result.name && wanted.split(' ').every((pair) => !pair || pairs.includes(pair));
 }
 
+/** Returns false if the run has the parameter `only`, a list of selectors, and none matches the result. */
+export function isWanted(result: Pick<Result, 'name' | 'parameters'>, values: object): boolean {
+  const { only } = values as { only?: readonly string[] };
+  return only?.some((selector) => isSelected(result, selector)) ?? true;
+}
+
 /**
  * Runs an experiment with the parameters of the given size. Rejects if the experiment fails.
  * @param share The fraction of its usual time that the experiment should take: see `shorten`.

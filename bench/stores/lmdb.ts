@@ -32,6 +32,8 @@ interface Database {
   close(): Promise<void>;
 }
 
+export type Lmdb = { open(options: object): Database };
+
 /** The size of a memory map. The unused part occupies only address space. */
 const MAP_BYTES = 2 ** 33;
 /**
@@ -53,7 +55,7 @@ export function openLmdb({ path, isSynced, distribution }: FileLocation, kind: K
 
 /** Opens a database with the given options of the package. */
 export function lmdbStore(options: object, isSynced: boolean): Store {
-  const lmdb = loadPeer('lmdb') as { open(options: object): Database };
+  const lmdb = loadPeer('lmdb') as Lmdb;
   // By default, lmdb acknowledges a write before it is durable. `overlappingSync: false` prevents that.
   const database = lmdb.open({ ...options, noSync: !isSynced, overlappingSync: false });
   let isInTransaction = false;

@@ -17,6 +17,7 @@ export interface TrialRequest {
   readonly folders: readonly string[];
   /** The URL of the workload's module. Defaults to the built-in workloads. */
   readonly workloads?: string | undefined;
+  readonly warmUpMs?: number | undefined;
 }
 
 /** `cpuMs` is the CPU time of the trial's process, including its threads and its child processes. */
@@ -53,7 +54,7 @@ async function serve(request: TrialRequest): Promise<void> {
   else process.exit();
 }
 
-async function measure({ trial, workloads }: TrialRequest): Promise<TrialReply> {
+async function measure({ trial, workloads, warmUpMs }: TrialRequest): Promise<TrialReply> {
   try {
     const name = trial.point.workload;
     const workload = (await loadWorkloads(workloads)).find((one) => one.name === name);
@@ -61,7 +62,7 @@ async function measure({ trial, workloads }: TrialRequest): Promise<TrialReply> 
       throw new Error(
         `there is no such workload: workload=${name}; bench --list shows the workloads`,
       );
-    const result = await workload.run(trial);
+    const result = await workload.run(trial, warmUpMs);
     const { user, system } = process.cpuUsage();
     return { result, cpuMs: (user + system) / 1000 + childrenCpuMs() };
   } catch (error) {

@@ -47,6 +47,8 @@ export interface TrialOptions {
   readonly deadlineMs?: number | undefined;
   /** Extends the default deadline. */
   readonly loadingMs?: number | undefined;
+  /** Replaces the duration of the workload's warm-up. */
+  readonly warmUpMs?: number | undefined;
 }
 
 /** Runs a trial. Resolves after its process has exited, and its children have exited or been killed. */
@@ -86,6 +88,7 @@ export async function runTrial(trial: Trial, options: TrialOptions): Promise<Tri
     parent: process.pid,
     folders: scratch.paths,
     workloads: options.workloads?.href,
+    warmUpMs: options.warmUpMs,
   };
   // Ignore a send error: if the child has died, its exit reports that.
   child.send(request, () => {});

@@ -23,7 +23,10 @@ export interface Workload {
    * Must be cheap, because it is called for every point BEFORE the first trial runs.
    */
   check(point: Point, rate?: number): void;
-  /** Runs one trial, and closes everything that it started. Tests pass `warmUpMs` to shorten the warm-up. */
+  /**
+   * Runs one trial, and closes everything that it started. `warmUpMs` replaces the duration of the warm-up,
+   * unless the workload has no warm-up.
+   */
   run(trial: Trial, warmUpMs?: number): Promise<TrialResult>;
   /** The additional time that a trial may need to load and verify a large data set. */
   loadingMs?(point: Point): number;
@@ -77,8 +80,8 @@ export function workloadOf(
   const run = async (trial: Trial, warmUpMs?: number): Promise<TrialResult> => {
     const plan = check(trial.point, trial.rate);
     const { runWorkload } = await import('./run-workload.ts');
-    const isShortened = warmUpMs !== undefined && plan.warmUpMs !== 0;
-    return runWorkload(definition, isShortened ? { ...plan, warmUpMs } : plan, trial);
+    const isReplaced = warmUpMs !== undefined && plan.warmUpMs !== 0;
+    return runWorkload(definition, isReplaced ? { ...plan, warmUpMs } : plan, trial);
   };
   return { name, summary, knobs, check, run };
 }

@@ -18,10 +18,13 @@ import {
   packageOf,
 } from './package-stores.ts';
 
-/** `start` starts the threads, and `use` reads and overwrites. `lines` is the path of an export. */
+/**
+ * `start` is `restart` followed by new threads, and `use` is `read` followed by overwrites. `lines` is the
+ * path of an export.
+ */
 export type Task = Readonly<Record<'records' | 'threadCount' | 'loopMs' | 'overwriteMs', number>> &
   (
-    | { readonly kind: 'load' | 'start' | 'use' }
+    | { readonly kind: 'load' | 'restart' | 'start' | 'read' | 'use' }
     | { readonly kind: 'write lines' | 'import'; readonly lines: string }
   );
 
@@ -76,7 +79,13 @@ async function runTask(): Promise<Results | undefined> {
   checkOwner(store, 0);
   const firstNs = { get, query: nsSince(startMs) };
   if (!isMainThread) return void (await runThread(store, firstNs));
-  if (task.kind === 'start') return await start(store, firstNs);
+  const restart = {
+    'first get, restart': result(get, 'ns', 1),
+    'first query, restart': result(firstNs.query, 'ns', 1),
+  };
+  if (task.kind === 'restart') return restart;
+  if (task.kind === 'start') return { ...(await start(store)), ...restart };
+  if (task.kind === 'read') return read(store);
   return { ...read(store), ...(await overwrite(store)) };
 }
 
@@ -150,7 +159,7 @@ async function runThread(store: PackageStore, firstNs: FirstNs): Promise<void> {
   parentPort!.postMessage(longestNs);
 }
 
-async function start(store: PackageStore, restartNs: FirstNs): Promise<Results> {
+async function start(store: PackageStore): Promise<Results> {
   const threads = [];
   while (threads.length < task.threadCount - 1) threads.push(await startThread(store));
   const rss = rssMiB();
@@ -159,7 +168,6 @@ async function start(store: PackageStore, restartNs: FirstNs): Promise<Results> 
   for (const call of ['get', 'query'] as const) {
     const times = threads.map(({ firstNs }) => firstNs[call]).sort((a, b) => a - b);
     results[`first ${call}, new thread`] = result(times[times.length >> 1], 'ns', times.length);
-    results[`first ${call}, restart`] = result(restartNs[call], 'ns', 1);
   }
   return results;
 }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import type { Experiment } from '../../harness/experiment.ts';
+import { type Experiment, isWanted } from '../../harness/experiment.ts';
 import { isPeerInstalled } from '../../stores/peer-packages.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
 import { findContenders, runnerOf, TANGOLOG } from './contenders.ts';
@@ -27,20 +27,30 @@ const parameters = {
 } as const;
 
 type Sizes = Record<keyof typeof parameters, number>;
-type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted' | 'isStored' | 'cacheBytes'>;
+type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted' | 'isStored'>;
+/** Returns false if the result with this name may be skipped. */
+type Wants = (name: string) => boolean;
 
-/** The results that are also reported for stored indexes: what the option gains, and what it costs. */
-const WITH_STORED_INDEXES = ['first query, restart', 'load', 'file'];
-/** The same for the option `cacheBytes`, together with stored indexes. */
-const WITH_CACHE = [
-  'first query, restart',
-  'RSS',
-  'get, hot keys',
-  'get, random keys',
-  'query',
-  'iteration',
-  'overwrites',
-];
+/** The names of the results, by the step that yields them. */
+const OF_LOAD = ['load', 'load, peak RSS', 'file'];
+const OF_RESTART = ['first get, restart', 'first query, restart'];
+const OF_THREADS = ['RSS', 'first get, new thread', 'first query, new thread'];
+const OF_START = [...OF_THREADS, ...OF_RESTART];
+const OF_READS = ['get, hot keys', 'get, random keys', 'query', 'iteration'];
+const OF_OVERWRITES = ['', ', writer pause', ', reader pause', ', peak RSS'].map(
+  (part) => `overwrites${part}`,
+);
+
+const STORED = ', stored indexes';
+const CACHED = ', cache';
+const LARGER = ', larger map';
+/** The results that are also reported for a variant of the unsorted map, by the suffix of their names. */
+const VARIANTS = {
+  [STORED]: ['first query, restart', 'load', 'file'],
+  [CACHED]: ['first query, restart', 'RSS', ...OF_READS, 'overwrites'],
+  [LARGER]: [...OF_LOAD, ...OF_START],
+};
+type Variant = keyof typeof VARIANTS;
 const CACHE_BYTES = 8 * 2 ** 20;
 
 export const experiment: Experiment<typeof parameters> = {
@@ -57,13 +67,22 @@ export const experiment: Experiment<typeof parameters> = {
     if (isPeerInstalled('better-sqlite3')) contenders.push({ name: 'sqlite' });
     // A peer has only one kind of map, so it is measured once.
     const ofPeers: Record<string, Results> = {};
-    for (const object of ['map', 'sortedMap']) {
+    const wantsOf = (object: string) => (name: string) =>
+      isWanted({ name, parameters: { object } }, sizes);
+    const wantsOfPeer = (name: string) => wantsOf('map')(name) || wantsOf('sortedMap')(name);
+    const hasSorted = [...OF_LOAD, ...OF_START, ...OF_READS, ...OF_OVERWRITES].some(
+      wantsOf('sortedMap'),
+    );
+    for (const object of hasSorted ? ['map', 'sortedMap'] : ['map']) {
       const measured: Results[] = [];
       for (const { name, build } of contenders) {
         report.progress(`${object}: ${name}`);
-        if (build === undefined) ofPeers[name] ??= await measure({ peer: name }, sizes);
+        if (build === undefined)
+          ofPeers[name] ??= await measure({ peer: name }, sizes, wantsOfPeer);
         measured.push(
-          build ? await measure({ build, isSorted: object !== 'map' }, sizes) : ofPeers[name],
+          build
+            ? await measure({ build, isSorted: object !== 'map' }, sizes, wantsOf(object))
+            : ofPeers[name],
         );
       }
       for (const [name, { unit, value, ...work }] of Object.entries(measured[0])) {
@@ -89,38 +108,77 @@ async function hasHistoryBytes(build: string | undefined): Promise<boolean> {
   }
 }
 
-async function measure(contender: Contender, sizes: Sizes): Promise<Results> {
-  const results = await loadAndStart(contender, sizes, 'use');
-  if (contender.isSorted) return results;
-  Object.assign(results, await measureImport(contender, sizes));
-  // A peer always stores its indexes, and an earlier build may lack the option.
+async function measure(contender: Contender, sizes: Sizes, wants: Wants): Promise<Results> {
+  // A peer always stores its indexes, and an earlier build may lack the options. They run once for all.
   const isThisBuild = contender.build === TANGOLOG.build;
-  const stored = isThisBuild
-    ? await loadAndStart({ ...contender, isStored: true }, sizes)
-    : results;
-  for (const name of WITH_STORED_INDEXES) results[`${name}, stored indexes`] = stored[name];
-  const cached = isThisBuild
-    ? await loadAndStart({ ...contender, isStored: true, cacheBytes: CACHE_BYTES }, sizes, 'use')
-    : results;
-  for (const name of WITH_CACHE) results[`${name}, cache`] = cached[name];
-  if (!isThisBuild) return results;
-  const larger = await loadAndStart(contender, { ...sizes, records: sizes.largerRecords });
-  for (const [name, result] of Object.entries(larger)) results[`${name}, larger map`] = result;
-  return results;
+  const suffixes = isThisBuild ? [''] : ['', STORED, CACHED];
+  const results = await withLoaded(contender, sizes, (store) =>
+    reopen(store, sizes, (name) => suffixes.some((suffix) => wants(name + suffix))),
+  );
+  if (contender.isSorted) return results;
+  if (wants('import')) Object.assign(results, await measureImport(contender, sizes));
+  if (!isThisBuild)
+    return { ...results, ...variantOf(results, STORED), ...variantOf(results, CACHED) };
+  return {
+    ...results,
+    ...(await measureOptions(sizes, wants)),
+    ...(await measureLarger(sizes, wants)),
+  };
 }
 
-async function loadAndStart(contender: Contender, sizes: Sizes, next?: 'use'): Promise<Results> {
+/** Measures stored indexes, and then the same store with `cacheBytes`. */
+async function measureOptions(sizes: Sizes, wants: Wants): Promise<Results> {
+  const wantsWith = (suffix: Variant) => (name: string) =>
+    VARIANTS[suffix].includes(name) && wants(name + suffix);
+  let cached: Results = {};
+  const stored = await withLoaded(
+    { build: TANGOLOG.build, isStored: true },
+    sizes,
+    async (store) => {
+      const results = await reopen(store, sizes, wantsWith(STORED));
+      cached = await reopen({ ...store, cacheBytes: CACHE_BYTES }, sizes, wantsWith(CACHED));
+      return results;
+    },
+  );
+  return { ...variantOf(stored, STORED), ...variantOf(cached, CACHED) };
+}
+
+async function measureLarger(sizes: Sizes, wants: Wants): Promise<Results> {
+  if (!VARIANTS[LARGER].some((name) => wants(name + LARGER))) return {};
+  const larger = { ...sizes, records: sizes.largerRecords };
+  const start = (store: PackageOptions) => run(store, { ...larger, kind: 'start' });
+  return variantOf(await withLoaded({ build: TANGOLOG.build }, larger, start), LARGER);
+}
+
+function variantOf(results: Results, suffix: Variant): Results {
+  const names = VARIANTS[suffix].filter((name) => name in results);
+  return Object.fromEntries(names.map((name) => [name + suffix, results[name]]));
+}
+
+/** Loads a temporary store. Resolves to the results of loading it, and to the results of `next`. */
+async function withLoaded(
+  contender: Contender,
+  sizes: Sizes,
+  next: (store: PackageOptions) => Promise<Results>,
+): Promise<Results> {
   using folder = new TrialFolder(tmpdir());
   const store = { ...contender, directory: folder.path };
   const loaded = await run({ ...store, historyBytes: 0 }, { ...sizes, kind: 'load' });
   const names = readdirSync(folder.path);
   const value = names.reduce((sum, name) => sum + statSync(join(folder.path, name)).size, 0);
-  return {
-    ...loaded,
-    file: { ...loaded.load, value, unit: 'bytes' },
-    ...(await run(store, { ...sizes, kind: 'start' })),
-    ...(next && (await run(store, { ...sizes, kind: next }))),
-  };
+  return { ...loaded, file: { ...loaded.load, value, unit: 'bytes' }, ...(await next(store)) };
+}
+
+/** Runs the tasks that yield a wanted result, each in a new process. */
+async function reopen(store: PackageOptions, sizes: Sizes, wants: Wants): Promise<Results> {
+  const kinds: ('start' | 'restart' | 'use' | 'read')[] = [];
+  if (OF_THREADS.some(wants)) kinds.push('start');
+  else if (OF_RESTART.some(wants)) kinds.push('restart');
+  if (OF_OVERWRITES.some(wants)) kinds.push('use');
+  else if (OF_READS.some(wants)) kinds.push('read');
+  const results: Results = {};
+  for (const kind of kinds) Object.assign(results, await run(store, { ...sizes, kind }));
+  return results;
 }
 
 /** Measures the CPU time of a whole process that imports the records from JSON lines. */

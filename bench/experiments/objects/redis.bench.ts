@@ -7,7 +7,7 @@
 import { tmpdir } from 'node:os';
 import { open, type Tango } from '../../../index.ts';
 import { watchLog } from '../../harness/evidence.ts';
-import type { Experiment } from '../../harness/experiment.ts';
+import { type Experiment, isWanted } from '../../harness/experiment.ts';
 import { callFor, measureRate, rateResult } from '../../harness/measure.ts';
 import { loadPeer } from '../../stores/peer-packages.ts';
 import { findRedis, startRedis } from '../../stores/redis.ts';
@@ -35,11 +35,17 @@ export const experiment: Experiment<typeof parameters> = {
   title: 'Comparison with Redis and BullMQ',
   description: 'Gets, sets, increments and empty jobs of one thread, in memory and on disk.',
   parameters,
-  async run({ windows, roundMs: ms, ...rounds }, report) {
+  async run(values, report) {
+    const { windows, roundMs: ms, ...rounds } = values;
     const found = findRedis(['ioredis', 'bullmq']);
     if ('missing' in found) report.note(`Redis was skipped: ${found.missing}.`);
     for (const disk of [false, true]) {
       for (const window of windows) {
+        const names = CALLS.filter(
+          (name) =>
+            !(disk && name === 'get') && isWanted({ name, parameters: { disk, window } }, values),
+        );
+        if (names.length === 0) continue;
         using folder = new TrialFolder(tmpdir());
         const tango = await open({ directory: disk ? folder.path : undefined });
         await using tangolog = await callsOn(tango, window);
@@ -50,8 +56,7 @@ export const experiment: Experiment<typeof parameters> = {
           if ((await store.get(KEYS - 1)) !== VALUE)
             throw new Error('a get did not return its value');
         }
-        for (const name of CALLS) {
-          if (disk && name === 'get') continue;
+        for (const name of names) {
           const rateOf = (store: StoreCalls) =>
             measureRate(() => callFor({ ms, window }, store[name]), rounds);
           const workOf = watchLog(tango, 1);

@@ -7,6 +7,7 @@
  */
 import { createRequire } from 'node:module';
 import type { Tango } from '../../../index.ts';
+import type { Lmdb } from '../../stores/lmdb.ts';
 import type { Sqlite } from '../../stores/sqlite.ts';
 import type { Metrics } from '../objects/contenders.ts';
 
@@ -14,7 +15,9 @@ export interface Subject {
   /** If undefined, the store is in memory. */
   readonly directory?: string | undefined;
   readonly processes?: boolean;
-  /** The folder in which better-sqlite3 is installed. If undefined, the store is tangolog. */
+  /** 'better-sqlite3' or 'lmdb'. If undefined, the store is tangolog. */
+  readonly peer?: string;
+  /** The folder in which the peer is installed. */
   readonly peersFolder?: string | undefined;
 }
 
@@ -179,10 +182,11 @@ async function serve(users: Users, task: Task & { kind: 'requests' }): Promise<M
 }
 
 /** Loads the store's package, and resolves to a function that opens a store. */
-async function load({ peersFolder, processes }: Subject) {
-  if (peersFolder !== undefined) {
-    const Database = createRequire(`${peersFolder}/`)('better-sqlite3') as Sqlite;
-    return (directory?: string) => usersInSqlite(Database, `${directory}/database`);
+async function load({ peer, peersFolder, processes }: Subject) {
+  if (peer !== undefined) {
+    const loaded = createRequire(`${peersFolder}/`)(peer);
+    const usersInPeer = peer === 'lmdb' ? usersInLmdb : usersInSqlite;
+    return (directory?: string) => usersInPeer(loaded, `${directory}/database`);
   }
   const { open } = await importPackage();
   return async (directory?: string) => usersIn(await open({ directory, processes }));
@@ -218,6 +222,18 @@ function usersInSqlite(Database: Sqlite, path: string): Users {
     get,
     fill: (keys) => transact(() => keys.map((key) => set(key, userOf(key)))),
     addPoint: (key) => transact(() => set(key, withPoint(get(key) ?? userOf(key)))),
+    close: () => database.close(),
+  };
+}
+
+function usersInLmdb(lmdb: Lmdb, path: string): Users {
+  const database = lmdb.open({ path, noMemInit: true, overlappingSync: false });
+  const get = (key: string) => database.get(key) as User | undefined;
+  const addPoint = (key: string) => void database.putSync(key, withPoint(get(key) ?? userOf(key)));
+  return {
+    get,
+    fill: (keys) => Promise.all(keys.map((key) => database.put(key, userOf(key)))),
+    addPoint: (key) => database.transactionSync(() => addPoint(key)),
     close: () => database.close(),
   };
 }

@@ -4,7 +4,7 @@
  */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { isSelected, type ParameterValues, type Report } from '../../harness/experiment.ts';
+import { isWanted, type ParameterValues, type Report } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
 import { memoryFolder } from '../../stores/memory-folder.ts';
 import { isPeerInstalled, peersFolder } from '../../stores/peer-packages.ts';
@@ -25,11 +25,13 @@ const runLoop = runnerOf<SizeTask>(new URL('../objects/size-process.js', import.
 const runThreads = runnerOf<ContentionTask>(new URL('./contention-process.js', import.meta.url));
 
 const SQLITE = 'better-sqlite3';
+const BOTH_PEERS = [SQLITE, 'lmdb'];
 const PLACES = ['disk', 'memory', 'shared'];
 const REQUESTS_PER_SECOND = 200;
 /** After the warm-up of the requests, this pause lets V8 and the store finish their background work. */
 const REQUESTS_SETTLE_MS = 300;
 const THREADS = 2;
+const TRANSACTIONS_IN_FLIGHT = 64;
 
 const parameters = {
   /** The number of processes per store for the cost of starting. */
@@ -49,7 +51,7 @@ const parameters = {
   repeats: { quick: 1, default: 1, full: 3 },
 } as const;
 
-type Sizes = ParameterValues<typeof parameters> & { readonly only?: readonly string[] };
+type Sizes = ParameterValues<typeof parameters>;
 
 /** Takes one measurement in a new process. `directory` is empty. */
 type Measure = (directory: string) => Promise<Metrics>;
@@ -75,27 +77,32 @@ export const experiment = pointsExperiment({
     report.note('Times are CPU times of all threads, and percentages are of one core.');
     const all = [...starting(sizes), ...idling(sizes), ...serving(sizes), ...loops(sizes, report)];
     for (const comparison of all) await compare(comparison, sizes, report);
-    return [mailboxRow()];
+    return mailboxRows();
   },
 });
 
 function starting({ starts, cycles, repeats }: Sizes): Comparison[] {
+  const createAndStart = async (subject: Subject): Promise<Metrics> => {
+    await run(subject, { kind: 'create' });
+    return run(subject, { kind: 'start' });
+  };
   const start: Comparison = {
     results: [
       { name: 'start', unit: 'ns', metric: 'ns' },
       { name: 'RSS after start', unit: 'MiB', metric: 'rssMiB' },
     ],
     repeats: starts,
-    ...besideSqlite(PLACES, async (subject) => {
-      await run(subject, { kind: 'create' });
-      return run(subject, { kind: 'start' });
-    }),
+    ...besidePeers(PLACES, createAndStart, BOTH_PEERS),
   };
   const further = (['new', 'existing'] as const).map((store) => ({
     results: [{ name: 'open, change, close', unit: 'ns', metric: 'ns' }],
     parameters: { store },
     repeats,
-    ...besideSqlite(['disk'], (subject) => run(subject, { kind: 'cycle', cycles, store })),
+    ...besidePeers(
+      ['disk'],
+      (subject) => run(subject, { kind: 'cycle', cycles, store }),
+      BOTH_PEERS,
+    ),
   }));
   return [start, ...further];
 }
@@ -105,7 +112,7 @@ function idling({ settleMs, idleMs: ms, waitingCalls: calls }: Sizes): Compariso
     results: [{ name: 'idle', unit: '%', metric: 'percent' }],
     parameters: { beside },
     repeats: 1,
-    ...besideSqlite(places, (subject) =>
+    ...besidePeers(places, (subject) =>
       run(subject, { kind: 'idle', beside, calls, settleMs, ms }),
     ),
   });
@@ -122,18 +129,23 @@ function serving({ warmUpRequests: warmUp, loadMs: ms, repeats }: Sizes): Compar
     parent,
     // On a disk, the syncs of one warm-up can take ten seconds.
     repeats: files === 'disk' ? 1 : repeats,
-    ...besideSqlite(['disk'], (subject) => run(subject, { kind: 'requests', ...load })),
+    ...besidePeers(['disk'], (subject) => run(subject, { kind: 'requests', ...load })),
   }));
 }
 
-/** Returns the functions that measure tangolog in each place, and SQLite on disk if it is installed. */
-function besideSqlite(places: readonly string[], measure: (subject: Subject) => Promise<Metrics>) {
+/** Returns the functions that measure tangolog in each place, and each installed peer on disk. */
+function besidePeers(
+  places: readonly string[],
+  measure: (subject: Subject) => Promise<Metrics>,
+  peers: readonly string[] = [SQLITE],
+) {
   const inPlace = (place: string) => (directory: string) =>
     measure(place === 'memory' ? {} : { directory, processes: place === 'shared' });
-  const inSqlite: Measure = (directory) => measure({ directory, peersFolder: peersFolder() });
+  const inPeer = (peer: string) => (directory: string) =>
+    measure({ directory, peer, peersFolder: peersFolder() });
   return {
     places: Object.fromEntries(places.map((place) => [place, inPlace(place)])),
-    peers: isPeerInstalled(SQLITE) ? { [SQLITE]: inSqlite } : {},
+    peers: Object.fromEntries(peers.filter(isPeerInstalled).map((peer) => [peer, inPeer(peer)])),
   };
 }
 
@@ -156,25 +168,33 @@ function loops({ loadMs: ms, repeats }: Sizes, report: Report): Comparison[] {
   return [...warm, { ...cold, threads: THREADS }];
 }
 
-function mailboxRow(): Row {
+function mailboxRows(): Row[] {
   const workload = 'transactions';
   const pointOn = (knobs: Row['knobs']) => ({ workload, knobs: { clients: THREADS, ...knobs } });
-  return {
+  const blocking: Row = {
     name: 'transactions',
     unit: 'transactions/s',
     parameters: { threads: THREADS, link: 'mailbox' },
     ...pointOn({ link: 'mailbox' }),
     peers: { [SQLITE]: pointOn({ store: 'sqlite' }), 'direct link': pointOn({ link: 'direct' }) },
   };
+  const window = TRANSACTIONS_IN_FLIGHT;
+  const inFlight: Row = {
+    name: 'transactions in flight',
+    unit: 'transactions/s',
+    parameters: { threads: THREADS, link: 'mailbox', window },
+    ...pointOn({ link: 'mailbox', window }),
+  };
+  return [blocking, inFlight];
 }
 
 /** Reports the medians of a comparison. Skips the places of which `only` selects no result. */
-async function compare(comparison: Comparison, { only }: Sizes, report: Report): Promise<void> {
+async function compare(comparison: Comparison, sizes: Sizes, report: Report): Promise<void> {
   const { results, places, peers, repeats, parent = tmpdir(), threads = 1 } = comparison;
   const wanted = results
     .flatMap((result) => Object.keys(places).map((place) => ({ ...result, place })))
     .map((row) => ({ ...row, parameters: { place: row.place, ...comparison.parameters } }))
-    .filter((row) => only?.some((selector) => isSelected(row, selector)) ?? true);
+    .filter((row) => isWanted(row, sizes));
   if (wanted.length === 0) return;
   const stores = new Set([...wanted.map(({ place }) => place), ...Object.keys(peers)]);
   const samples = Object.fromEntries([...stores].map((store) => [store, [] as Metrics[]]));
