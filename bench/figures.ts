@@ -1,21 +1,19 @@
 /**
- * Measures docs/reference/figures.md in one run, and updates the rows that README.md quotes. With the
- * title of a section as its argument, it measures only that section.
- *
- * Each experiment's results are saved in a temporary folder that is named after the commit. A later call
- * for the same commit runs only the experiments whose results are incomplete. `--quick` checks the page's
- * selectors with tiny sizes, and writes the page into that folder.
+ * `npm run figures` measures docs/reference/figures.md, and updates the rows that README.md quotes. The
+ * page's section "Measuring it yourself" describes the arguments.
  */
-import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { readMachine } from '../common/text/machine.ts';
+import { count } from '../common/text/numbers.ts';
+import { UsageError } from '../common/text/option-values.ts';
 import { benchCommand } from './experiments/bench-command.ts';
-import { plansOf, quoteFigures, sectionsOf, writeFigures } from './figures/figures-page.ts';
-import type { ExperimentRun, Result } from './harness/experiment.ts';
+import { quoteFigures, writeFigures } from './figures/figures-page.ts';
+import { rowsOf, type Step, sectionsOf, stepsOf } from './figures/page-plan.ts';
+import { ROUNDS, runRounds, type StepRun } from './figures/rounds.ts';
 import { commitOfSource } from './harness/source-commit.ts';
 import { peersFolder } from './stores/peer-packages.ts';
 
@@ -23,57 +21,90 @@ import { peersFolder } from './stores/peer-packages.ts';
 const ROOT = join(peersFolder() ?? '.', '..', '..');
 export const PAGE = join(ROOT, 'docs', 'reference', 'figures.md');
 export const README = join(ROOT, 'README.md');
+const USAGE = 'usage: npm run figures -- [--quick] [TITLE OF A SECTION]';
 
 if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
-  const options = { quick: { type: 'boolean' } } as const;
+  try {
+    await main();
+  } catch (error) {
+    const { message, code } = error as NodeJS.ErrnoException;
+    const isUsage = error instanceof UsageError || code?.startsWith('ERR_PARSE_ARGS');
+    console.error(
+      `${message}\n${isUsage ? USAGE : 'The page is unchanged. Run the command again to continue.'}`,
+    );
+    process.exitCode ||= isUsage ? 2 : 1;
+  }
+}
+
+async function main(): Promise<void> {
+  const options = { quick: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } } as const;
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
-  process.exitCode = await measureFigures(
-    values.quick ?? false,
-    positionals.join(' ') || undefined,
+  if (values.help) return console.log(USAGE);
+  if (!process.version.startsWith('v24.'))
+    console.error(`The published figures use Node 24, but this is Node ${process.version}.`);
+  // The page shows no earlier build, so the experiments must not spend time on one.
+  delete process.env.TANGOLOG_BASELINE;
+  await measureFigures(values.quick ?? false, positionals.join(' ') || undefined);
+}
+
+async function measureFigures(quick: boolean, title: string | undefined): Promise<void> {
+  const steps = stepsOf(partOf(readFileSync(PAGE, 'utf8'), title), quick);
+  const commit = (await commitOfSource()).commit?.slice(0, 8) ?? 'unknown';
+  const parts = ['figures', commit, process.version, title?.replace(/\W+/g, '-'), quick && 'quick'];
+  const folder = join(tmpdir(), parts.filter(Boolean).join('-'));
+  if (mkdirSync(folder, { recursive: true }) === undefined)
+    console.log(`Continuing an unfinished run. To start again, delete ${folder}.`);
+  const planned = quick ? 1 : ROUNDS;
+  const { rounds, seconds } = await runRounds(steps, planned, folder, (step, round) => {
+    console.log(
+      `\nround ${round} of ${planned}, step ${steps.indexOf(step) + 1} of ${steps.length}`,
+    );
+    return runStep(step, quick, join(folder, 'latest.json'));
+  });
+  // Read the page again, because its text may have been edited during the run.
+  const page = writeFigures(
+    readFileSync(PAGE, 'utf8'),
+    rounds,
+    originOf(rounds.length, seconds),
+    title,
+  );
+  const readme = quoteFigures(readFileSync(README, 'utf8'), page);
+  writeFileSync(quick ? join(folder, 'figures.md') : PAGE, page);
+  if (!quick) writeFileSync(README, readme);
+  // Under another name, the results remain available, but the next call measures again.
+  const finished = `${folder}-${Date.now()}`;
+  renameSync(folder, finished);
+  console.log(`\n${quick ? 'Every value can be measured' : `Updated ${PAGE} and ${README}`}.`);
+  console.log(`The results of each round are in ${finished}.`);
+}
+
+async function runStep(
+  { experiment, parameters }: Step,
+  quick: boolean,
+  json: string,
+): Promise<StepRun> {
+  const startMs = performance.now();
+  process.exitCode = await benchCommand([experiment], { quick, json, parameters });
+  if (process.exitCode !== 0) throw new Error(`the experiment ${experiment} did not finish`);
+  const [{ results }] = JSON.parse(readFileSync(json, 'utf8')).results;
+  return { results, seconds: (performance.now() - startMs) / 1000 };
+}
+
+/** Returns the section with this title, or the whole page if there is no title. */
+function partOf(page: string, title: string | undefined): string {
+  const sections = new Map([...sectionsOf(page)].filter(([, text]) => rowsOf(text).length > 0));
+  const part = title === undefined ? page : sections.get(title);
+  if (part !== undefined) return part;
+  const titles = [...sections.keys()].map((one) => `'${one}'`).join(', ');
+  throw new UsageError(
+    `no section with tables has this title: title=${title}; choose from ${titles}`,
   );
 }
 
-/** Resolves to the exit code, which is 1 if a value is missing, and 2 if the section has no tables. */
-async function measureFigures(quick: boolean, title: string | undefined): Promise<number> {
-  const page = readFileSync(PAGE, 'utf8');
-  const sections = [...sectionsOf(page)].filter(([, text]) => plansOf(text, quick).size > 0);
-  const chosen = title === undefined ? page : new Map(sections).get(title);
-  if (chosen === undefined) {
-    const titles = sections.map(([one]) => `'${one}'`).join(', ');
-    console.error(`no section with tables has this title: title=${title}; choose from ${titles}`);
-    return 2;
-  }
-  const commit = (await commitOfSource()).commit?.slice(0, 8) ?? 'unknown';
-  const folder = join(tmpdir(), `figures-of-${commit}${quick ? '-quick' : ''}`);
-  mkdirSync(folder, { recursive: true });
-  const results: Record<string, readonly Result[]> = {};
-  for (const [name, parameters] of plansOf(chosen, quick)) {
-    const hash = createHash('sha1').update(JSON.stringify(parameters)).digest('hex');
-    const json = join(folder, `${name}-${hash.slice(0, 8)}.json`);
-    results[name] = savedResults(json);
-    if (!writeFigures(chosen, results, '').missing.some(({ experiment }) => experiment === name))
-      continue;
-    const run = () => benchCommand([name], { quick, json, parameters });
-    let exitCode = await run();
-    if (exitCode === 1) exitCode = await run();
-    if (exitCode > 1) return exitCode;
-    results[name] = savedResults(json);
-  }
+function originOf(rounds: number, seconds: number): string {
   const { processor, cores, memoryGib, system, node } = readMachine();
-  const machine = `${processor}, ${cores} cores, ${memoryGib} GiB, ${system}, Node ${node}`;
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  const origin = `${machine}, tangolog ${version}, ${new Date().toISOString().slice(0, 10)}`;
-  const { text, missing } = writeFigures(page, results, origin, title);
-  writeFileSync(quick ? join(folder, 'figures.md') : PAGE, text);
-  if (!quick) writeFileSync(README, quoteFigures(readFileSync(README, 'utf8'), text));
-  for (const { experiment, label } of missing) console.error(`missing: ${experiment}: ${label}`);
-  if (missing.length > 0) console.log('Run again to measure missing values.');
-  console.log(`To measure everything again, delete ${folder}.`);
-  return missing.length > 0 ? 1 : 0;
-}
-
-function savedResults(json: string): readonly Result[] {
-  if (!existsSync(json)) return [];
-  const saved = JSON.parse(readFileSync(json, 'utf8')) as { results: ExperimentRun[] };
-  return saved.results[0]?.results ?? [];
+  const machine = `${processor}, ${cores} cores, ${memoryGib} GiB, ${system}, Node ${node}`;
+  const duration = `${count(rounds, 'round')} in ${count(Math.ceil(seconds / 60), 'minute')}`;
+  return `${machine}, tangolog ${version}, ${new Date().toISOString().slice(0, 10)}; ${duration}`;
 }

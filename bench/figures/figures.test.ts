@@ -1,67 +1,194 @@
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { findExperiment } from '../experiments/experiments.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { PAGE, README } from '../figures.ts';
 import { evidenceOf } from '../harness/evidence.ts';
-import { plansOf, quoteFigures, writeFigures } from './figures-page.ts';
+import type { Result } from '../harness/experiment.ts';
+import { quoteFigures, writeFigures } from './figures-page.ts';
+import { type Round, rowsOf, sampleOf, stepsOf } from './page-plan.ts';
+import { ROUNDS, type RunStep, runRounds } from './rounds.ts';
 
 const figures = suite('figures');
 const page = readFileSync(PAGE, 'utf8');
 
+const sectionOf = (name: string) => `## ${name}\n\n<!-- table P=p\n${name}\n| ${name} | get\n-->\n`;
+const ONE_SECTION = `# Page\n\n${sectionOf('objects')}`;
+const TWO_SECTIONS = ONE_SECTION + sectionOf('size');
+
+function resultOf(value: number, p: number, unit = 'gets/s'): Result {
+  return { name: 'get', unit, value, parameters: {}, peers: { p } };
+}
+
+function roundsOf(own: number[], peer: number[], unit?: string): Round[] {
+  return own.map((value, i) => ({ objects: [resultOf(value, peer[i], unit)] }));
+}
+
+function rowOf(own: number[], peer: number[], unit?: string): string | undefined {
+  return writeFigures(ONE_SECTION, roundsOf(own, peer, unit), 'here')
+    .split('\n')
+    .at(-2);
+}
+
+/** Returns a `RunStep` that adds its calls to `calls`. In the call `lacksPeer`, the peer is missing. */
+function recorderOf(calls: string[], seconds: number, lacksPeer?: string): RunStep {
+  return async ({ experiment }, round) => {
+    calls.push(`${experiment} ${round}`);
+    const result = { ...resultOf(round, 1), ...(calls.at(-1) === lacksPeer && { peers: {} }) };
+    return { seconds, results: [result] };
+  };
+}
+
 figures('the README quotes the page', () => {
   const readme = readFileSync(README, 'utf8');
   assert.fixture(quoteFigures(readme, page), readme);
-  assert.not.equal(quoteFigures(readme, ''), readme);
+  assert.throws(() => quoteFigures(readme, ''), /quotes a row that the page lacks/);
 });
 
-figures('names existing experiments and parameters, and shows each result once', () => {
-  for (const [name, { only: _only, ...parameters }] of plansOf(page, false)) {
-    const known = findExperiment(name)?.parameters;
-    assert.ok(known && Object.keys(parameters).every((key) => key in known), name);
-  }
-  const rows = writeFigures(page, {}, '').missing;
+figures('the page shows each of its rows once, with a range', () => {
+  const rows = rowsOf(page);
+  const shown = [...page.matchAll(/^\| (.*?)(?: †)? \|.* \([\d,.]+–[\d,.]+\)/gm)];
+  assert.equal(
+    shown.map(([, label]) => label),
+    rows.map(({ label }) => label),
+  );
   assert.is(new Set(rows.map((row) => row.label)).size, rows.length);
-  assert.is(new Set(rows.map((row) => row.experiment + row.selectors)).size, rows.length);
+  assert.is(new Set(rows.map((row) => row.step + row.selector)).size, rows.length);
 });
 
-figures('marks losses, shows evidence, and retains no value of another run', () => {
-  const spec =
-    'a\n| rate | get [keys=1]\n| time | open\n| ambiguous | get\n| no peer | get [keys=9]';
-  const old = `<!-- summary -->\nold\n<!-- end -->\n## Maps\n<!-- table P=p\n${spec}\n-->\n\n| old |\n`;
-  const evidence = evidenceOf('get', { succeeded: 9, failed: 1, threads: 3 }, 2);
-  const a = [
-    { name: 'get', unit: 'gets/s', value: 4, parameters: { keys: 1 }, peers: { p: 2 }, evidence },
-    { name: 'get', unit: 'gets/s', value: 3, parameters: { keys: 9 } },
-    { name: 'open', unit: 'ns', value: 4, parameters: {}, peers: { p: 2 } },
-  ];
-  const { text, missing } = writeFigures(old, { a }, 'here');
-  assert.match(text, '| rate | 4 /s †, **1 of 10 failed** | 2 /s (2 ×) |');
-  assert.match(text, '| time | 4 ns | 2 ns (**0.5 ×, loss**) |');
-  assert.match(text, '| Maps | 1 | 0 | 1 | 2 ×: rate (P) | 0.5 ×: time (P) |');
-  assert.not.match(text, 'old');
-  assert.is(missing.map((row) => row.label).join(), 'ambiguous,no peer');
-  assert.fixture(writeFigures(text, { a }, 'here').text, text);
+figures('a step takes one sample, in new processes and after a warm-up of fixed duration', () => {
+  for (const { line, parameters } of stepsOf(page, false)) {
+    const { repeats = 1, rounds = 1, seconds = 1, warmUpMs } = parameters;
+    assert.equal([repeats, rounds], [1, 1], line);
+    // Shorter trials would be a smoke test, which runs all stores in one process without a warm-up.
+    assert.ok(Number(seconds) >= 1 && warmUpMs !== 0, line);
+  }
 });
 
-figures('rewrites one section and its row of the summary, and names the run there', () => {
-  const sectionOf = (name: string) =>
-    `## ${name}\n\n<!-- table P=p\n${name}\n| ${name} | get\n-->\n`;
-  const empty = `<!-- summary -->\n<!-- end -->\n${sectionOf('a')}${sectionOf('b')}`;
-  const rate = (value: number) => [
-    { name: 'get', unit: 'gets/s', value, parameters: {}, peers: { p: 2 } },
-  ];
-  const both = { a: rate(4), b: rate(6) };
-  const whole = writeFigures(empty, both, 'first').text;
-  const { text, missing } = writeFigures(whole, { b: rate(8) }, 'second', 'b');
+figures('reads the parameters of a step, and rejects unknown names', () => {
+  const parametersOf = (line: string, isQuick = false) =>
+    stepsOf(`<!-- table\n${line}\n| a | get\n-->\n`, isQuick)[0].parameters;
+  const line = 'service clients=[3]; visitors=[4,5]';
+  assert.equal(parametersOf(line), { rounds: 1, clients: [3], visitors: [4, 5], only: ['get'] });
+  assert.equal(parametersOf(line, true), { clients: [3], only: ['get'] });
+  assert.throws(() => parametersOf('services'), /no such experiment/);
+  assert.throws(() => parametersOf('service client=3'), /no such parameter/);
+});
+
+figures('shows medians with their ranges, and a ratio if the ranges are disjoint', () => {
+  assert.is(
+    rowOf([9000, 3000, 4004], [2000, 1000, 2990]),
+    '| objects | per s | **4,000** (3,000–9,000) | 2,000 (1,000–2,990) | win, 2.0 × |',
+  );
+  assert.is(
+    rowOf([2e9, 3e9, 4e9], [3e7, 3e7, 4e7], 'ns'),
+    '| objects | ms | 3,000 (2,000–4,000) | **30.0** (30.0–40.0) | loss, 0.010 × |',
+  );
+});
+
+figures('overlapping ranges are a tie, whatever the medians, and so are ranges that touch', () => {
+  assert.is(
+    rowOf([900, 900, 200], [100, 100, 300]),
+    '| objects | per s | **900** (200–900) | **100** (100–300) | tie |',
+  );
+  for (const unit of ['gets/s', 'MiB']) {
+    assert.match(rowOf([200.1, 300], [100, 199.9], unit) ?? '', '| tie |');
+    assert.match(rowOf([100, 199.9], [200.1, 300], unit) ?? '', '| tie |');
+  }
+});
+
+figures('refuses a missing, ambiguous or failed result', () => {
+  const [row] = rowsOf(ONE_SECTION);
+  const good = resultOf(1, 2);
+  const evidence = evidenceOf('get', { succeeded: 9, failed: 1, threads: 1 });
+  assert.throws(() => sampleOf(row, []), /results=0/);
+  assert.throws(() => sampleOf(row, [good, good]), /results=2/);
+  assert.throws(() => sampleOf(row, [{ ...good, evidence }]), /failed=1/);
+  assert.throws(() => sampleOf(row, [resultOf(Number.NaN, 2)]), /no value for tangolog/);
+  assert.throws(() => sampleOf(row, [resultOf(1, 0)]), /no value for p/);
+});
+
+figures('quotes one number per cell, and a dash for a store that was not measured', () => {
+  const evidence = evidenceOf('get', { succeeded: 1, threads: 3 }, 2);
+  const text = writeFigures(
+    ONE_SECTION,
+    [{ objects: [{ ...resultOf(400, 200), evidence }] }],
+    'here',
+  );
+  assert.match(text, '| objects † |');
+  const quote = (heads: string) =>
+    quoteFigures(
+      `## Performance\n\n| measurement | ${heads} |\n| - |\n| objects |\n\n## Next`,
+      text,
+    );
+  assert.match(quote('unit | tangolog | Q | P'), '| objects | per s | **400** | – | 200 |\n');
+  assert.match(quote('P'), '| objects | 200 |\n');
+});
+
+figures('rewrites one section, and names the run there', () => {
+  const both = [{ objects: [resultOf(400, 200)], size: [resultOf(600, 200)] }];
+  const one = [{ size: [resultOf(800, 200)] }];
+  const whole = writeFigures(TWO_SECTIONS, both, 'first');
+  assert.match(whole, '# Page\n\n**Measured on:** first.\n');
+  const text = writeFigures(whole, one, 'second', 'size');
   const expected = whole
-    .replace('## b\n', '## b\n\n**Measured on:** second.\n')
-    .replace('6 /s', '8 /s')
-    .replaceAll('3 ×', '4 ×');
+    .replace('## size\n', '## size\n\n**Measured on:** second.\n')
+    .replaceAll('600', '800')
+    .replace('3.0 ×', '4.0 ×');
   assert.fixture(text, expected);
-  assert.equal(missing, []);
-  assert.fixture(writeFigures(text, { b: rate(8) }, 'second', 'b').text, text);
-  assert.fixture(writeFigures(text, both, 'first').text, whole);
+  assert.fixture(writeFigures(text, one, 'second', 'size'), text);
+  assert.fixture(writeFigures(text, both, 'first'), whole);
+});
+
+figures(
+  'runs every step once per round, stops at a missing value, and continues there',
+  async () => {
+    const [steps, folder] = [stepsOf(TWO_SECTIONS, false), temporaryDirectory()];
+    const calls: string[] = [];
+    const outcome = await runRounds(steps, 3, folder, recorderOf(calls, 1, 'size 2')).catch(String);
+    assert.is(outcome, "Error: the row 'size' has no value for p");
+    assert.equal(calls.splice(0), ['objects 1', 'size 1', 'objects 2', 'size 2']);
+    const { rounds, seconds } = await runRounds(steps, 3, folder, recorderOf(calls, 1));
+    assert.equal(calls, ['size 2', 'objects 3', 'size 3']);
+    assert.equal([rounds.map(({ size }) => size[0].value), seconds], [[1, 2, 3], 6]);
+  },
+);
+
+figures('omits the rounds that would exceed 40 minutes, but runs at least three', async () => {
+  const counts: number[] = [];
+  for (const minutes of [7, 8.1, 10.1, 30]) {
+    const run = recorderOf([], 60 * minutes);
+    const { rounds } = await runRounds(
+      stepsOf(ONE_SECTION, false),
+      ROUNDS,
+      temporaryDirectory(),
+      run,
+    );
+    counts.push(rounds.length);
+  }
+  assert.equal(counts, [5, 4, 3, 3]);
+});
+
+figures('a slow step runs in three rounds, and does not count against further rounds', async () => {
+  const text = TWO_SECTIONS.replace('\nsize\n', '\nsize; slow\n');
+  const run = recorderOf([], 4.8 * 60);
+  const { rounds } = await runRounds(stepsOf(text, false), ROUNDS, temporaryDirectory(), run);
+  const written = writeFigures(text, rounds, 'here');
+  assert.match(written, '| objects | per s | **3.00** (1.00–5.00) |');
+  assert.match(written, '| size | per s | **2.00** (1.00–3.00) |');
+});
+
+figures('rejects an unknown section or flag with its usage', () => {
+  const program = fileURLToPath(new URL('../figures.js', import.meta.url));
+  for (const argument of ['Method', '--fast']) {
+    const { status, stderr } = spawnSync(process.execPath, [program, argument], {
+      encoding: 'utf8',
+    });
+    assert.is(status, 2);
+    assert.match(stderr, new RegExp(`${argument}.*\nusage: `));
+  }
 });
 
 figures.run();
