@@ -6,8 +6,8 @@ const ORIGIN = /\n\*\*Measured on:\*\* .*\n/;
 /** Matches the heading of the page or of a section, and the origin below it if there is one. */
 const HEADING = new RegExp(`^(##? .*\n)(?:${ORIGIN.source})?`);
 const TABLE_LINES = /(?:^\|.*\n)+/gm;
-/** Follows the label if tangolog had more busy threads than the machine has cores. */
-const OVERSUBSCRIBED = ' †';
+/** The marks after a label. The top of the page explains them. */
+const MARKS = / [†‡]/g;
 /** The units in which a result's unit is shown, from the largest to the smallest, with their sizes. */
 const SCALES: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   ns: { s: 1e9, ms: 1e6, µs: 1e3 },
@@ -53,9 +53,7 @@ export function quoteFigures(readme: string, page: string): string {
   const rows = tables
     .map(parseTable)
     .flatMap(([heads, ...body]) =>
-      body.map(
-        (cells) => new Map(cells.map((cell, i) => [heads[i], cell.replace(OVERSUBSCRIBED, '')])),
-      ),
+      body.map((cells) => new Map(cells.map((cell, i) => [heads[i], cell.replace(MARKS, '')]))),
     );
   const quoteTable = (table: string): string => {
     const [heads, ...body] = parseTable(table);
@@ -91,20 +89,17 @@ function cellsOf(row: FigureRow, rounds: readonly Round[]): string[] {
   const beats = (a: Spread, b: Spread): boolean => (isRate ? a.min > b.max : a.max < b.min);
   const [own, ...others] = spreads;
   const values = spreads.map((spread) => {
-    const mark = others.length > 0 && !spreads.some((other) => beats(other, spread)) ? '**' : '';
-    return `${mark}${digits(spread.median)}${mark} (${digits(spread.min)}–${digits(spread.max)})`;
+    const bold = others.length > 0 && !spreads.some((other) => beats(other, spread)) ? '**' : '';
+    return `${bold}${digits(spread.median)}${bold} (${digits(spread.min)}–${digits(spread.max)})`;
   });
+  const marks =
+    (evidence?.isOversubscribed ? ' †' : '') + (samples.length < rounds.length ? ' ‡' : '');
   const verdicts = others.map((other) => {
     const ratio = digits(isRate ? own.median / other.median : other.median / own.median, 2);
     if (beats(own, other)) return `win, ${ratio} ×`;
     return beats(other, own) ? `loss, ${ratio} ×` : 'tie';
   });
-  return [
-    row.label + (evidence?.isOversubscribed ? OVERSUBSCRIBED : ''),
-    shownUnit,
-    ...values,
-    ...verdicts,
-  ];
+  return [row.label + marks, shownUnit, ...values, ...verdicts];
 }
 
 function digits(value: number, count = 3): string {

@@ -49,7 +49,7 @@ figures('the README quotes the page', () => {
 
 figures('the page shows each of its rows once, with a range', () => {
   const rows = rowsOf(page);
-  const shown = [...page.matchAll(/^\| (.*?)(?: †)? \|.* \([\d,.]+–[\d,.]+\)/gm)];
+  const shown = [...page.matchAll(/^\| (.*?)(?: [†‡])* \|.* \([\d,.]+–[\d,.]+\)/gm)];
   assert.equal(
     shown.map(([, label]) => label),
     rows.map(({ label }) => label),
@@ -177,7 +177,9 @@ figures('a slow step runs in three rounds, and does not count against further ro
   const { rounds } = await runRounds(stepsOf(text, false), ROUNDS, temporaryDirectory(), run);
   const written = writeFigures(text, rounds, 'here');
   assert.match(written, '| objects | per s | **3.00** (1.00–5.00) |');
-  assert.match(written, '| size | per s | **2.00** (1.00–3.00) |');
+  assert.match(written, '| size ‡ | per s | **2.00** (1.00–3.00) |');
+  const alone = await runRounds(stepsOf(text, false).slice(1), ROUNDS, temporaryDirectory(), run);
+  assert.is(alone.rounds.length, 3);
 });
 
 figures('rejects an unknown section or flag with its usage', () => {

@@ -33,10 +33,11 @@ export async function runRounds(
   let [seconds, furtherSeconds] = [0, 0];
   for (let number = 1; number <= count; number++) {
     const isFurther = number > ROUNDS_MIN;
-    if (isFurther && seconds + furtherSeconds > SECONDS_MAX) break;
+    const due = steps.filter(({ isSlow }) => !(isSlow && isFurther));
+    if (due.length === 0 || (isFurther && seconds + furtherSeconds > SECONDS_MAX)) break;
     const round: Record<string, StepRun['results']> = {};
     let withoutSlow = 0;
-    for (const step of steps.filter(({ isSlow }) => !(isSlow && isFurther))) {
+    for (const step of due) {
       const measured = await runOnce(step, number, folder, run);
       round[step.line] = measured.results;
       seconds += measured.seconds;

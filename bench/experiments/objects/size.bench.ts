@@ -5,7 +5,12 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { sumOfWork } from '../../harness/evidence.ts';
-import type { Experiment, ParameterValues, Report } from '../../harness/experiment.ts';
+import {
+  type Experiment,
+  isWanted,
+  type ParameterValues,
+  type Report,
+} from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
 import { memoryFolder } from '../../stores/memory-folder.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
@@ -86,6 +91,7 @@ export const experiment: Experiment<typeof parameters> = {
 async function measureHistory(contenders: Contender[], sizes: Sizes, report: Report) {
   const [onDisk, inMemory, reopened] = [new Samples(), new Samples(), new Samples()];
   const change = { kind: 'change', changes: sizes.changes } as const;
+  const wantsMemory = isWanted({ name: 'RSS', parameters: { place: 'memory' } }, sizes);
   for (const contender of contenders) {
     using folder = new TrialFolder(tmpdir());
     const { build } = contender;
@@ -98,13 +104,13 @@ async function measureHistory(contenders: Contender[], sizes: Sizes, report: Rep
       const { ns: freshNs } = await runInNewProcess(fresh, { kind: 'reopen' });
       reopened.add(contender, { ...metrics, ratio: metrics.ns / freshNs });
     }
-    if (build === undefined) continue;
+    if (build === undefined || !wantsMemory) continue;
     // An earlier build may not support this option.
     const historyBytes = contender === TANGOLOG ? 0 : undefined;
     inMemory.add(contender, await runInNewProcess({ build, historyBytes }, change));
   }
   onDisk.report(report, 'rssMiB', 'RSS', 'MiB', { place: 'disk' });
-  inMemory.report(report, 'rssMiB', 'RSS', 'MiB', { place: 'memory' });
+  if (wantsMemory) inMemory.report(report, 'rssMiB', 'RSS', 'MiB', { place: 'memory' });
   reopened.report(report, 'ns', 'reopen', 'ns');
   reopened.report(report, 'ratio', 'reopen, slowdown', '×');
 }
@@ -115,6 +121,8 @@ async function measureLoad(
   sizes: Sizes,
   report: Report,
 ): Promise<void> {
+  const names = ['loaded', 'load', 'load, slowdown'];
+  if (!names.some((name) => isWanted({ name, parameters: { place } }, sizes))) return;
   const samples = new Samples();
   const records = place === 'disk' ? sizes.recordsOnDisk : sizes.recordsInMemory;
   for (const contender of contenders) {
@@ -142,6 +150,8 @@ async function measureLoops(contenders: Contender[], sizes: Sizes, report: Repor
     ...(loop === 'get' ? [] : [{ name: `${loop}, sustained`, loop, ms: sizes.sustainedMs }]),
   ]);
   for (const { name, loop, ms } of loops) {
+    const names = [name, `${loop}, overall`];
+    if (!names.some((one) => isWanted({ name: one, parameters: {} }, sizes))) continue;
     const samples = new Samples();
     for (let round = 0; round < sizes.rounds; round++) {
       for (const contender of contenders) {
