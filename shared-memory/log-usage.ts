@@ -4,7 +4,7 @@
  * contents depends on them.
  *
  *    0 +---------------------------------------------------------------+
- *      | the fields TOTAL to RECLAIMED_TO, 64 bits each                |
+ *      | the fields TOTAL to QUOTA_SIZE, 64 bits each                  |
  *  128 +---------------------------------------------------------------+
  *      | a ring of samples: sample k is the position at which the      |
  *      | total bytes passed k × the step size                          |
@@ -37,6 +37,8 @@ const [BASE_DATA, BASE_BYTES, BASE_REMOVALS] = [8, 9, 10];
 const MEASURED_TOTAL = 11;
 /** The value of reclaimedTo(). */
 const RECLAIMED_TO = 12;
+/** The value of quotaSize(). */
+const QUOTA_SIZE = 13;
 /** The number of 64-bit words before the ring. */
 const FIELDS = 16;
 
@@ -171,6 +173,16 @@ export class LogUsage {
       DISK_FREE,
       Number.isFinite(bytes) ? Math.max(0, Math.floor(bytes)) + 1 : 0,
     );
+  }
+
+  /** Returns the size at which the store's file has met a quota, or 0 if no quota is known. */
+  quotaSize(): number {
+    return loadLong(this.#longs, QUOTA_SIZE);
+  }
+
+  /** Call it BEFORE setDiskFree(). */
+  setQuotaSize(bytes: number): void {
+    storeLong(this.#longs, QUOTA_SIZE, bytes);
   }
 
   /** Returns a trim mark such that diskFree() includes all the space that trimming up to it has freed. */

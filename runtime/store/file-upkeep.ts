@@ -3,7 +3,8 @@
  * file ahead of need, publishes how much more the store can hold, and decides when the file shrinks.
  *
  * The file system reports its free space, but not a quota. A quota shows only when the file cannot grow
- * although there is free space. From then on the disk counts as full, until the file's size changes.
+ * although there is free space. From then on the disk counts as full for all threads of the process, until
+ * the file's size changes.
  */
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import type { LogAccess } from '../log/log-access.ts';
@@ -20,8 +21,6 @@ export class FileUpkeep {
   readonly #shrinking = new ShrinkSchedule();
   /** How many bytes the file could grow, with the time and the file size at which that was measured. */
   #measured = { bytes: 0, atMs: 0, size: -1 };
-  /** The size at which the file has met a quota. */
-  #quotaSize: number | undefined;
   #retryMs = 0;
 
   constructor(client: LogAccess) {
@@ -30,7 +29,7 @@ export class FileUpkeep {
 
   /** Whether the file is at a quota. Only a successful tryGrow() can show that the quota was raised. */
   get isAtQuota(): boolean {
-    return this.#quotaSize !== undefined;
+    return this.#client.memory.usage.quotaSize() !== 0;
   }
 
   get isShrinking(): boolean {
@@ -64,15 +63,21 @@ export class FileUpkeep {
   /** Call after a write has failed for lack of space. */
   onFull(writer: SegmentWriter): void {
     this.#measured.size = -1;
-    this.#quotaSize = this.#reported(writer) >= writer.segmentBytes ? writer.bytes : undefined;
+    const isQuota = this.#reported(writer) >= writer.segmentBytes;
+    this.#client.memory.usage.setQuotaSize(isQuota ? writer.bytes : 0);
   }
 
   /** Publishes the file's size, and how much more it can hold with the space below `reclaimedTo` free. */
   publish(writer: SegmentWriter, reclaimedTo: number): void {
     const { usage, storeProgress, journalStats } = this.#client.memory;
     journalStats[JournalStat.FILE_BYTES] = writer.bytes;
-    usage.setDiskFree(writer.freeBytes(this.#growthBytes(writer)));
-    storeProgress?.setDiskFreeTotal(usage.total());
+    // Repeat if another thread has found a quota meanwhile, because its estimate may have been overwritten.
+    for (let quotaSize = -1; quotaSize !== usage.quotaSize(); ) {
+      quotaSize = usage.quotaSize();
+      usage.setDiskFree(writer.freeBytes(this.#growthBytes(writer, quotaSize)));
+    }
+    // Other threads may have appended entries that `writer` does not know.
+    storeProgress?.setDiskFreeTotal(Math.max(0, usage.total() - usage.bytesSince(writer.mark)));
     usage.setReclaimedTo(reclaimedTo);
   }
 
@@ -95,10 +100,12 @@ export class FileUpkeep {
   }
 
   /** Returns how many bytes the file can grow, or Infinity if that is unknown. */
-  #growthBytes(writer: SegmentWriter): number {
+  #growthBytes(writer: SegmentWriter, quotaSize: number): number {
     const [size, nowMs] = [writer.bytes, this.#client.context.now()];
-    if (size === this.#quotaSize) return 0;
-    this.#quotaSize = undefined;
+    if (size === quotaSize) return 0;
+    // Another thread has grown the file since `writer` listed its segments.
+    if (size < quotaSize && writer.file.size() >= quotaSize) return quotaSize - size;
+    if (quotaSize !== 0) this.#client.memory.usage.setQuotaSize(0);
     if (size !== this.#measured.size || nowMs >= this.#measured.atMs + CACHE_MS)
       this.#measured = { bytes: this.#reported(writer), atMs: nowMs, size };
     return this.#measured.bytes;

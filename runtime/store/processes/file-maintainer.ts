@@ -30,9 +30,9 @@ import { FileVacuum } from '../file-vacuum.ts';
 import { isFull } from '../files/file-system.ts';
 import { type SegmentWriter, StoreReplaced } from '../format/segment-writer.ts';
 import { evict } from '../window.ts';
-import { isCheckpointInProgress } from './checkpoint-space.ts';
 import type { PageLock } from './page-lock.ts';
 import { SharedFileClient } from './shared-file-client.ts';
+import { bytesAhead } from './space-ahead.ts';
 import { openStoreAccess, type SharedStoreLocation, type StoreAccess } from './store-access.ts';
 
 /** Negative, to distinguish it from the log client's timers. */
@@ -362,11 +362,13 @@ class StoreSpace {
     return writer.continued(this.#listed.writer);
   }
 
-  /** Keeps half a segment free, or the reserve for deletions or the largest entry if that is more. */
+  /**
+   * Keeps half a segment more free than the writers need, or the reserve for deletions or the largest entry
+   * if that is more.
+   */
   #grow(writer: SegmentWriter): SegmentWriter {
     const { segmentBytes, entryBytesMax } = this.#access.store.shape;
-    // During a checkpoint, want as much as CheckpointSpace, so that both find a quota at the same time.
-    const ahead = isCheckpointInProgress(this.#client) ? segmentBytes : segmentBytes / 2;
+    const ahead = bytesAhead(this.#client, writer) + segmentBytes / 2;
     const wanted = Math.max(ahead, this.#client.space.reserveBytes, entryBytesMax);
     const grow = (): void => this.#access.growTo(writer.bytes + segmentBytes);
     if (!this.#upkeep.tryGrow(writer, wanted, grow)) return writer;

@@ -47,10 +47,10 @@ import { BATCH_HEADER_BYTES } from '../format/batch.ts';
 import { BatchCursor } from '../format/batch-cursor.ts';
 import { StoreReplaced } from '../format/segment-writer.ts';
 import { earlierVersionError } from '../locks/directory-holder.ts';
-import { CheckpointSpace } from './checkpoint-space.ts';
 import { FileLock } from './file-lock.ts';
 import { BRIEF_MS, type PageLock } from './page-lock.ts';
 import { currentSessionState } from './process-liveness.ts';
+import { SpaceAhead } from './space-ahead.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreFollower } from './store-follower.ts';
 import { StoreMember } from './store-member.ts';
@@ -70,7 +70,7 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
   readonly #lock: FileLock;
   readonly #watcher: StoreWatcher;
   readonly #queue: AppendQueue;
-  readonly #checkpointSpace: CheckpointSpace;
+  readonly #spaceAhead: SpaceAhead;
   readonly #streamHeaders: Int32Array;
   #hasJoined = false;
   #isSyncing = false;
@@ -96,7 +96,7 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
       isCurrentFile,
       now: () => client.context.now(),
     });
-    this.#checkpointSpace = new CheckpointSpace(client, this.writer);
+    this.#spaceAhead = new SpaceAhead(client, this.writer, cursor);
     this.#follower = new StoreFollower(client, cursor, () => this.#syncTrim());
     this.#lock = new FileLock(client, access, this);
     this.#watcher = new StoreWatcher(access, memory.views, () => this.trySync());
@@ -385,8 +385,8 @@ export class SharedFileClient implements Upstream, SharedStoreCalls, InlineSync 
     const position = cursor.mark;
     this.#checkFollowed();
     try {
-      // The parts of the checkpoint itself belong to no stream.
-      if (streams.length > 0) this.#checkpointSpace.beforeChange(cursor.segmentIndex);
+      // The parts of a checkpoint belong to no stream, and may use the space ahead.
+      if (streams.length > 0) this.#spaceAhead.beforeChange();
     } catch (error) {
       throw this.failure(error, 'nothing was changed');
     }

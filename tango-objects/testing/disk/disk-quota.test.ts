@@ -176,4 +176,23 @@ test('a shared store leaves space for its checkpoint although the maintainer is 
   assert.equal(run(program, { processes: true }), ['20']);
 });
 
+test("two processes leave space for each other's checkpoints", () => {
+  const program = `const { spawn } = await import('node:child_process');
+    const { once } = await import('node:events');
+    setQuota(24);
+    const tango = await open(options);
+    const map = await tango.map('m');
+    if (process.send) {
+      process.once('disconnect', () => process.exit(1)).send('ready');
+      process.channel.unref();
+    } else {
+      const args = [...process.execArgv, ...process.argv.slice(1)];
+      await once(spawn(process.execPath, args, { stdio: [0, 1, 2, 'ipc'] }), 'message');
+    }
+    await burst(500, (n) => retried(() => map.set(n % 20, value)));
+    console.log(map.size);
+    await tango.close();`;
+  assert.equal(run(program, { processes: true }), ['20', '20']);
+});
+
 quota.run();
