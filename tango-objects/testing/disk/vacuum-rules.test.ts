@@ -142,13 +142,17 @@ async function checkSlowFeed(tango: Tango, reader: Peer): Promise<void> {
   const map = await tango.map('map');
   const delivered = reader.run(async ({ tango, report }) => {
     const map = await tango.map('map');
-    const feed = tango.changes({ objects: ['map'] });
     let count = 0;
+    const read = async (): Promise<void> => {
+      for await (const _change of tango.changes({ objects: ['map'] })) {
+        if (++count === 100) break;
+        if (!map.has('hurry')) await new Promise((resolve) => setTimeout(resolve, 200));
+      }
+    };
+    // Start the loop BEFORE the report: a vacuum does not wait for a feed that has never been read.
+    const reading = read();
     report('started');
-    for await (const _change of feed) {
-      if (++count === 100) break;
-      if (!map.has('hurry')) await new Promise((resolve) => setTimeout(resolve, 200));
-    }
+    await reading;
     return count;
   });
   await reader.reported();

@@ -69,7 +69,7 @@ inLongRun(deaths)('a task that is aborted while it waits is not run', async () =
   controller.abort(reason);
   const error = await errorOf(waiting);
   assert.equal([error.code, error.cause], ['ERR_ABORTED', reason]);
-  assert.is(error.outcome, 'unknown');
+  assert.is(error.outcome, 'not-applied');
   assert.is(pool.stats().waiting, 1);
   await gate.set('go');
   assert.is(await soon('the first', running), 'gate');
@@ -101,7 +101,8 @@ async function checkAborts(link: 'mailbox' | 'direct', aborts: number): Promise<
     await until('it runs', () => progress.value > before);
     await sleep(random.below(10));
     controller.abort();
-    assert.is((await soon('the end of the task', running)).code, 'ERR_ABORTED');
+    const { code, outcome } = await soon('the end of the task', running);
+    assert.equal([code, outcome], ['ERR_ABORTED', 'unknown']);
   };
   for (let i = 0; i < aborts; i += 2) {
     await Promise.all([abortOne(i % 4 === 0), abortOne(true)]);
