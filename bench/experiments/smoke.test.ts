@@ -130,16 +130,20 @@ function checkRun({ name, results }: ExperimentRun): void {
   for (const result of results) {
     const { value, limit = 1, ratio = 1, details = {}, peers = {} } = result;
     assert.ok(result.evidence && result.evidence.busyThreads > 0, JSON.stringify(result));
-    // A percentage may be zero.
-    if (result.unit === '%') assert.ok(value >= 0 && value <= 100, JSON.stringify(result));
     // The heap shrinks if more of the earlier experiments' memory is collected than this experiment retains.
     const isHeapDifference = result.unit === 'bytes' && result.name.endsWith('memory');
     assert.ok(Number.isFinite(value), JSON.stringify(result));
-    const figures = [result.unit === '%' || isHeapDifference ? 1 : value, limit, ratio];
+    const figures = [isHeapDifference ? 1 : value, limit, ratio];
     for (const figure of [...figures, ...Object.values(details), ...Object.values(peers)]) {
-      assert.ok(Number.isFinite(figure) && figure > 0, JSON.stringify(result));
+      assert.ok(Number.isFinite(figure) && isInRange(figure, result), JSON.stringify(result));
     }
   }
+}
+
+function isInRange(figure: number, { name, unit }: Result): boolean {
+  if (unit !== '%') return figure > 0;
+  // `idle` is the CPU time of all threads as a percentage of one core. The others are parts of a whole.
+  return figure >= 0 && (name === 'idle' || figure <= 100);
 }
 
 async function command(
