@@ -60,6 +60,18 @@ export class FileUpkeep {
     }
   }
 
+  /**
+   * Call BEFORE the journal writes a batch. Allocates a large backlog twice, because writers replace what is
+   * written. They then learn of a quota before they have appended entries that cannot be written.
+   */
+  growForBacklog(writer: SegmentWriter): void {
+    const { memory, space } = this.#client;
+    const backlog = memory.usage.bytesSince(writer.mark);
+    // The reserve is always allocated.
+    if (backlog <= space.reserveBytes / 2 || this.isAtQuota || this.isShrinking) return;
+    while (writer.bytes <= space.limit && this.tryGrow(writer, space.reserveBytes + 2 * backlog));
+  }
+
   /** Call after a write has failed for lack of space. */
   onFull(writer: SegmentWriter): void {
     this.#measured.size = -1;

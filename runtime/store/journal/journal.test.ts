@@ -50,13 +50,13 @@ function sleepingJournal() {
     nowMs = endMs;
     return fired;
   };
-  const append = (): void => {
+  const append = (bytes = 8): void => {
     const appended = new Deferred<number>();
-    client.append(new Uint8Array(8), [], false, appended);
+    client.append(new Uint8Array(bytes), [], false, appended);
     appended.take();
   };
   run(100);
-  return { client, memory, journal, disk, run, append };
+  return { client, memory, journal, disk, store, run, append };
 }
 
 test('only checks the free space while the log does not change', () => {
@@ -98,6 +98,27 @@ test('wakes at a prefix trim', () => {
   client.run(trimPrefix(client, 1), new Deferred());
   run(100);
   assert.is(memory.usage.reclaimedTo(), 1);
+});
+
+/** Appends 2 MB, and returns the size of the file when the first of those entries becomes durable. */
+function sizeAfterFirstBatch(logBytes: number): number {
+  const { memory, store, run, append } = sleepingJournal();
+  const { sequencer, usage } = memory;
+  usage.setLimit(logBytes);
+  for (let i = 0; i < 100; i++) append(20_000);
+  const sizes: number[] = [];
+  const raise = sequencer.raiseDurableMark.bind(sequencer);
+  sequencer.raiseDurableMark = (mark) => {
+    sizes.push(store.file.size());
+    return raise(mark);
+  };
+  run(100);
+  return sizes[0];
+}
+
+test('allocates a large backlog twice before it lets writers continue, within logBytes', () => {
+  assert.ok(sizeAfterFirstBatch(Infinity) > 4e6);
+  assert.ok(sizeAfterFirstBatch(3e6) <= 3e6 + 65_536);
 });
 
 test.run();

@@ -326,6 +326,7 @@ export class Journal implements Actor {
     const { sequencer, writeLock } = this.#client.memory;
     const wantedBytes = this.#wantedBytes();
     const hasGrown = wantedBytes > 0 && this.#ensureReserve(steps, wantedBytes);
+    this.#upkeep.growForBacklog(steps.writer);
     const hasWritten = this.#writeNext(steps, false);
     // Publish BEFORE waking or answering threads, which use the value to decide whether changes fit.
     this.#publishFreeSpace(steps);

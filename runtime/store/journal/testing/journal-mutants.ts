@@ -269,4 +269,10 @@ export const JOURNAL_MUTANTS: readonly Mutant[] = [
     edits: [['if (!isClosed)', 'if (false)']],
     seenBy: ['runtime/store/format/header-marks', /the stale start of a reused segment/],
   },
+  {
+    what: 'the journal finds a quota only when its backlog no longer fits',
+    file: JOURNAL,
+    edits: [['this.#upkeep.growForBacklog(steps.writer);', '']],
+    seenBy: [JOURNAL, 'allocates a large backlog'],
+  },
 ];
