@@ -15,6 +15,8 @@ import { ShrinkSchedule } from './shrinking.ts';
 
 /** How long the free space is cached, and how long the file is not grown after a failed attempt. */
 const CACHE_MS = 100;
+/** The most segments for a backlog. At the default size, they hold twice the largest backlog. */
+const AHEAD_SEGMENTS_MAX = 4;
 
 export class FileUpkeep {
   readonly #client: LogAccess;
@@ -61,15 +63,19 @@ export class FileUpkeep {
   }
 
   /**
-   * Call BEFORE the journal writes a batch. Allocates a large backlog twice, because writers replace what is
-   * written. They then learn of a quota before they have appended entries that cannot be written.
+   * Call BEFORE the journal writes a batch. Allocates the space of the backlog, so that writers learn of a
+   * quota before they have appended entries that cannot be written.
    */
   growForBacklog(writer: SegmentWriter): void {
     const { memory, space } = this.#client;
     const backlog = memory.usage.bytesSince(writer.mark);
     // The reserve is always allocated.
     if (backlog <= space.reserveBytes / 2 || this.isAtQuota || this.isShrinking) return;
-    while (writer.bytes <= space.limit && this.tryGrow(writer, space.reserveBytes + 2 * backlog));
+    // If the backlog needs several batches, writers outrun the disk, and will replace what is written.
+    const expected = backlog > writer.segmentBytes ? 2 * backlog : backlog;
+    const wanted =
+      space.reserveBytes + Math.min(expected, AHEAD_SEGMENTS_MAX * writer.segmentBytes);
+    while (writer.bytes <= space.limit && this.tryGrow(writer, wanted));
   }
 
   /** Call after a write has failed for lack of space. */

@@ -14,11 +14,11 @@ import { Journal } from './journal.ts';
 const test = suite('journal');
 
 /** Returns a journal that has gone to sleep, on a simulated disk and with a simulated clock. */
-function sleepingJournal() {
+function sleepingJournal(segmentBytes = 65_536) {
   const client = clientOfLog(0, { directory: 'none', storageUnits: 4, replicas: 2 });
   const { memory } = client;
   const disk = new SimulatedDisk(512);
-  const store = createStore(disk, smallShape(65_536));
+  const store = createStore(disk, smallShape(segmentBytes));
   const opened = beginAppends(store, fillFrom(store, memory), memory);
   const timers = new EventQueue<number>();
   let nowMs = 0;
@@ -102,7 +102,7 @@ test('wakes at a prefix trim', () => {
 
 /** Appends 2 MB, and returns the size of the file when the first of those entries becomes durable. */
 function sizeAfterFirstBatch(logBytes: number): number {
-  const { memory, store, run, append } = sleepingJournal();
+  const { memory, store, run, append } = sleepingJournal(2 ** 20);
   const { sequencer, usage } = memory;
   usage.setLimit(logBytes);
   for (let i = 0; i < 100; i++) append(20_000);
@@ -117,8 +117,8 @@ function sizeAfterFirstBatch(logBytes: number): number {
 }
 
 test('allocates a large backlog twice before it lets writers continue, within logBytes', () => {
-  assert.ok(sizeAfterFirstBatch(Infinity) > 4e6);
-  assert.ok(sizeAfterFirstBatch(3e6) <= 3e6 + 65_536);
+  assert.ok(sizeAfterFirstBatch(Infinity) > 5e6);
+  assert.ok(sizeAfterFirstBatch(3e6) <= 3e6 + 2 ** 20);
 });
 
 test.run();

@@ -363,12 +363,12 @@ class StoreSpace {
   }
 
   /**
-   * Keeps half a segment more free than the writers need, or the reserve for deletions or the largest entry
-   * if that is more.
+   * Keeps a quarter of a segment more free than the writers need, and at least half a segment, the reserve
+   * for deletions and the largest entry.
    */
   #grow(writer: SegmentWriter): SegmentWriter {
     const { segmentBytes, entryBytesMax } = this.#access.store.shape;
-    const ahead = bytesAhead(this.#client, writer) + segmentBytes / 2;
+    const ahead = Math.max(bytesAhead(this.#client, writer) + segmentBytes / 4, segmentBytes / 2);
     const wanted = Math.max(ahead, this.#client.space.reserveBytes, entryBytesMax);
     const grow = (): void => this.#access.growTo(writer.bytes + segmentBytes);
     if (!this.#upkeep.tryGrow(writer, wanted, grow)) return writer;

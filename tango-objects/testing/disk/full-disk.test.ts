@@ -105,9 +105,10 @@ inLongRun(fullDisk)('starts no checkpoint on a full disk if it would barely fit'
 
 inLongRun(fullDisk)('accepts clear() once deletions have used up the reserve, and shrinks', () => {
   const store = temporaryDirectory();
-  // A log without checkpoints has no history to drop.
+  // A log without checkpoints has no history to drop. Small bursts allocate no space beyond the reserve.
   const fill = `${OPEN.replace('directory:', 'compaction: false, directory:')}${LONG_KEY}
-    await Promise.all(Array.from({ length: 4000 }, (_, i) => map.set(keyOf(i), value)));
+    for (let n = 0; n < 4000; n += 100)
+      await Promise.all(Array.from({ length: 100 }, (_, i) => map.set(keyOf(n + i), value)));
     await tango.close();`;
   runLimited(fill, store, 2 ** 20);
   const { size } = statSync(join(store, 'log'));
