@@ -98,7 +98,7 @@ function fastPathOn(buffers: LogBuffers): FastPath {
   const session = new OwnSession(memory.views, WRITER, client.incarnation);
   session.hold(session.take());
   const playback = { position: 0, tryPlayTo: () => true };
-  const compaction = { isBusy: false, checksAgainAt: { bytes: Infinity, appends: Infinity } };
+  const compaction = { checksAgainAt: { bytes: Infinity, appends: Infinity } };
   return new FastPath({
     client,
     session,

@@ -19,6 +19,7 @@ const RARE_EVENTS = [
   'client killed with a group in flight',
   'trim with a group in flight',
   'commit aborted',
+  'commit validated above its snapshot',
   'decided in the slow path',
   'large change',
   'read during a pass',
