@@ -196,6 +196,20 @@ tables('no step of a rebase runs while a transaction uses the views', async () =
   assert.is(steps, 1);
 });
 
+tables('a checkpoint counts a small view only if its changes can have made it large', async () => {
+  const tango = await logs.openWithThreads({ compaction: false, logBytes: 2 ** 20 });
+  const numbers = await numbersOf(tango);
+  const { largeViews, playback } = viewsOf(tango);
+  const view = [...playback.players.values()].at(-1)!.table!;
+  await numbers.add(1);
+  assert.is(await countCalls(view, 'count', () => tango.checkpoint()), 0);
+  for (let length = 2; length <= 100; length++) {
+    await numbers.add(length);
+    await tango.checkpoint();
+    assert.is(largeViews.usesTables && !largeViews.lacksTable, length === 100, `length=${length}`);
+  }
+});
+
 tables('a list that has become small returns to slices', async () => {
   const [tango, numbers] = await withTable();
   await numbers.add('clear');

@@ -3,12 +3,13 @@ import type { CatchingTest, Mutant } from '../../../runtime/testing/simulation/m
 
 const COMMITS = 'tango-objects/testing/transactions/commit-rules';
 const EVENTS = 'tango-objects/testing/transactions/validation-events';
+const PROCESSES = 'tango-objects/testing/processes/validation';
 const VALIDATED = 'tango-objects/testing/transactions/validated-commits';
 const KEY_FILTER = 'runtime/objects/records/key-filter';
 const FAST_PATH = 'runtime/objects/changes/fast-path';
 const GRANT_RING = 'shared-memory/grant-ring';
 const SEQUENCER = 'shared-memory/sequencer-memory';
-const FUZZ: CatchingTest = [`${VALIDATED}.fuzz`, /the judge aborts/];
+const FUZZ: CatchingTest = [`${VALIDATED}.fuzz`, /the judge aborts/, { CASE: 'set:' }];
 
 export const VALIDATION_MUTANTS: readonly Mutant[] = [
   {
@@ -22,6 +23,7 @@ export const VALIDATION_MUTANTS: readonly Mutant[] = [
     file: KEY_FILTER,
     edits: [['(stream) < snapshot', '(stream) <= snapshot']],
     seenBy: [VALIDATED, 'the key that was read'],
+    andBy: ['tango-objects/testing/simulation/simulation', /G-single|G2-item/, { SEEDS: '400' }],
   },
   {
     what: 'the sequencer ignores a change of a whole object',
@@ -46,7 +48,7 @@ export const VALIDATION_MUTANTS: readonly Mutant[] = [
     what: 'a key filter has only the last key of an update',
     file: KEY_FILTER,
     edits: [['filter |= bitsOf', 'filter = bitsOf']],
-    seenBy: ['tango-objects/testing/simulation/simulation', /G-single|G2-item/, { SEEDS: '100' }],
+    seenBy: [VALIDATED, 'one update'],
   },
   {
     what: 'the sequencer ignores a read of a whole object',
@@ -59,6 +61,12 @@ export const VALIDATION_MUTANTS: readonly Mutant[] = [
     what: 'the sequencer ignores an entry without a key filter',
     file: SEQUENCER,
     edits: [['keys = ALL_KEYS', 'keys = 0']],
+    seenBy: [PROCESSES, 'changes the key'],
+  },
+  {
+    what: 'the sequencer ignores an entry from the slow path',
+    file: 'shared-memory/lane',
+    edits: [['? ALL_KEYS :', '? 0 :']],
     seenBy: [VALIDATED, 'on the slow path'],
   },
   {
@@ -90,7 +98,7 @@ export const VALIDATION_MUTANTS: readonly Mutant[] = [
     what: 'a shared store appends a commit without validating it',
     file: 'runtime/store/processes/shared-file-client',
     edits: [['guard?.allows(sequencer) === false', 'false']],
-    seenBy: ['tango-objects/testing/processes/validation', 'changes the key'],
+    seenBy: [PROCESSES, 'changes the key'],
   },
   {
     what: 'the fast path opens although its compaction has played a drop',
