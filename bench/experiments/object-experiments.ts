@@ -474,18 +474,26 @@ function experimentOf(name: string, clientsAs: string, durability: string) {
       mixes: { quick: ['a'], full: ['a', 'b', 'c', 'd', 'e', 'f'] },
       clients: { quick: 1, full: 2 },
       records: { quick: 100, default: 1000, full: 10_000 },
+      /** A target rate in calls per second. Unless it is 0, the result is the p99 latency at this rate. */
+      rate: { quick: 0, full: 0 },
       warmUpMs: { quick: 0, default: 1000, full: 5000 },
       repeats: { quick: 1, full: 1 },
     },
-    rows: ({ mixes, clients, records, warmUpMs }) =>
+    rows: ({ mixes, clients, records, rate, warmUpMs }) =>
       mixes.map((mix): Row => {
         const parameters = { mix, clients, records, durability };
         const knobs = { ...parameters, clientsAs, warmUpMs };
-        const pointIn = (store: string) => ({ workload: 'ycsb', knobs: { ...knobs, store } });
+        const pointIn = (store: string) => ({
+          workload: 'ycsb',
+          knobs: { ...knobs, store },
+          ...(rate > 0 && { rate }),
+        });
         const peers = { lmdb: pointIn('lmdb'), sqlite: pointIn('sqlite') };
-        const row = { name: 'YCSB', unit: 'operations/s', parameters, peers } as const;
+        const p99 = { name: 'YCSB, p99', unit: 'ns', figure: 'latency_p99_us', factor: 1000 };
         return {
-          ...row,
+          ...(rate > 0 ? p99 : { name: 'YCSB', unit: 'operations/s' }),
+          parameters,
+          peers,
           ...pointIn('tangolog'),
           ...(clientsAs === 'processes' && { remark: fairnessOf('') }),
         };

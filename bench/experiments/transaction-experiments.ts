@@ -71,11 +71,12 @@ export const objectTransactions = pointsExperiment({
     ),
 });
 
-/** Maps each result name to the knob `objects`, which decides what the threads share. */
+/** Maps each result name to the knobs that decide what the threads share. */
 const SHARING_MODES = {
-  'maps of their own': 'own',
-  'keys of their own': 'own-keys',
-  'one key': 'shared',
+  'maps of their own': { keys: 1, objects: 'own' },
+  'keys of their own': { keys: 1, objects: 'own-keys' },
+  'random keys of one map': { keys: 10_000, objects: 'shared' },
+  'one key': { keys: 1, objects: 'shared' },
 } as const;
 
 /** Objects that a thread has not opened should cost it nothing (Tango, figure 10, left). */
@@ -83,7 +84,7 @@ export const objectThreads = pointsExperiment({
   name: 'object-threads',
   title: 'Transactions by the number of threads',
   description:
-    'Read-modify-write by 1, 2, 4 … threads on separate maps, separate keys and one key.',
+    'Read-modify-write by 1, 2, 4 … threads on separate maps, on one map and on one key.',
   parameters: { threads: { quick: [1, 2], full: [1, 2, 4, 8, 16] } },
   async rows({ threads }, report) {
     const cores = availableParallelism();
@@ -95,8 +96,8 @@ export const objectThreads = pointsExperiment({
     if (threadCounts.length < threads.length) {
       report.note(`Thread counts above ${Math.max(2, cores)} were skipped: cores=${cores}.`);
     }
-    return Object.entries(SHARING_MODES).flatMap(([name, objects]) => {
-      const knobs = { ...UPDATE, keys: 1, objects };
+    return Object.entries(SHARING_MODES).flatMap(([name, sharing]) => {
+      const knobs = { ...UPDATE, ...sharing };
       return threadCounts.map(
         (clients): Row => ({
           name,
