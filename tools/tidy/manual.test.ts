@@ -28,7 +28,7 @@ manual('the install commands and the changelog have the version of the package',
     `README.md: ${command}`,
     `docs/start/install.md: ${command}`,
   ]);
-  assert.is(tree.get('CHANGELOG.md')?.match(/^## (.*)/m)?.[1], version);
+  assert.is(tree.get('CHANGELOG.md')?.match(/^## (?!.* \(unreleased\)$)(.*)/m)?.[1], version);
 });
 
 manual('only the table of formats names commits', () => {
