@@ -5,7 +5,8 @@ import { sharedMemoryOf } from '../../../runtime/objects/playback/table-loader.t
 import { collectGarbage } from '../support/heap-bytes.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
-const [TABLES, TABLE_BYTES] = [16, 16 * 2 ** 20];
+/** glibc may keep a freed block of up to 32 MiB resident, so the tables are larger. */
+const [TABLES, TABLE_BYTES] = [8, 33 * 2 ** 20];
 const FURTHER_TABLES_MAX = 200;
 
 const logs = new OpenedLogs({ logBytes: 2 ** 22, link: 'direct' });
