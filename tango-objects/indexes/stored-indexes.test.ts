@@ -141,6 +141,18 @@ test('an index that does not fit causes no checkpoint at a start', async () => {
   }
 });
 
+test('an index that fits only without its checksums causes no checkpoint at a start', async () => {
+  const directory = await filled({ stored: false }, LIMITED);
+  const tail = () => withStore(directory, async (tango) => tango.log.tail());
+  const before = await tail();
+  // Shrink the index, in steps that are smaller than its checksums, until a start writes a checkpoint.
+  const paddingMax = 2581;
+  const options = { divisor: KEYS.length, padding: paddingMax };
+  while ((await isBuilt(directory, options)) && (await tail()) === before) options.padding -= 2;
+  assert.ok(options.padding < paddingMax);
+  assert.not(await isBuilt(directory, options), 'the checkpoint has stored the index');
+});
+
 test('an index does not reduce the space for other objects', async () => {
   const capacityWith = async (stored: boolean): Promise<number> => {
     const options = { divisor: KEYS.length, padding: 2000, stored };
