@@ -1,5 +1,5 @@
 /** Measures the rates and the memory that the optimizations in the objects' data structures are for. */
-import { attach, open, type Tango } from '../../../index.ts';
+import { attach, type MapOptions, open, type Tango } from '../../../index.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { measureRate, rateResult } from '../../harness/measure.ts';
 import { addAll, addEach, collectGarbage } from './elements.ts';
@@ -50,6 +50,14 @@ const CASES: Readonly<Record<string, Case>> = {
     const map = await tableOf(tango, count);
     return () => [...map.keys()].length;
   },
+  'scattered keys': async (tango, count) => {
+    const groups = Math.ceil(count / 20);
+    const map = await tableOf(tango, count, {
+      indexes: { group: (_, key) => Number(key) % groups },
+    });
+    // A large prime step keeps consecutive queries from reading neighbouring entries.
+    return repeat(groups, (n) => [...map.keys({ index: 'group', equals: (7919 * n) % groups })]);
+  },
   'changed table': async (tango, count) => {
     const map = await tableOf(tango, count);
     await fill(count / 5, (n) => Promise.all([map.delete(`${5 * n}`), map.set(`${5 * n}+`, 0)]));
@@ -97,10 +105,10 @@ function repeat(count: number, change: (n: number) => unknown): () => number {
 }
 
 /** Opens a sorted map from a checkpoint that another client wrote. At the full size, it is a table. */
-async function tableOf(tango: Tango, count: number) {
+async function tableOf(tango: Tango, count: number, options?: MapOptions<unknown, unknown>) {
   await using writer = await attach(tango.handle);
   const map = await writer.sortedMap('m');
   await fill(count, (n) => map.set(`${n}`, { text: 'x'.repeat(50) }));
   await writer.forget(await writer.checkpoint());
-  return await tango.sortedMap('m');
+  return await tango.sortedMap('m', options);
 }
