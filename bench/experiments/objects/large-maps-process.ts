@@ -2,7 +2,7 @@
  * A program that runs one task of the experiment `large-maps`, and the threads of that task. Its argument is
  * `[PackageOptions, Task]` as JSON, and it prints `Results` as JSON. Every value that it reads is checked.
  */
-import { equal } from 'node:assert/strict';
+import { deepEqual, equal } from 'node:assert/strict';
 import { once } from 'node:events';
 import { appendFileSync, createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -57,7 +57,14 @@ function check(record: Package, n: number): void {
 }
 
 function checkOwner(store: PackageStore, n: number): void {
-  equal(store.ownersOf(fileOf(n, 0)).join(), nameOf(n));
+  const owners = store.ownersOf(fileOf(n, 0));
+  equal(owners.length, 1);
+  equal(owners[0][0], nameOf(n));
+  check(owners[0][1], n);
+}
+
+function checkOwnerKey(store: PackageStore, n: number): void {
+  equal(store.ownerKeysOf(fileOf(n, 0)).join(), nameOf(n));
 }
 
 /** Yields the records in batches. */
@@ -195,15 +202,24 @@ function read(store: PackageStore): Results {
   for (const { size } of store.values()) sum += size + 1;
   const iteration = result((1e9 * records) / nsSince(startMs), 'records/s', records);
   equal(sum, (records * (records + 1)) / 2, 'the iteration visits every record once');
-  queryRate(store);
-  return { ...gets, iteration, query: queryRate(store) };
+  const query = queryRate((n) => checkOwner(store, n));
+  const keysQuery = queryRate((n) => checkOwnerKey(store, n));
+  // The loops check only one field, because comparing a whole record costs more than the query.
+  for (const n of Array.from({ length: 100 }, randomRecord))
+    deepEqual(store.ownersOf(fileOf(n, 0)), [[nameOf(n), packageOf(n)]]);
+  return { ...gets, iteration, query, 'query, keys': keysQuery };
 }
 
-function queryRate(store: PackageStore): Results[string] {
-  let [queries, startMs] = [0, performance.now()];
-  for (; queries % 100 !== 0 || nsSince(startMs) < 1e6 * task.loopMs || queries === 0; queries++)
-    checkOwner(store, randomRecord());
-  return result((1e9 * queries) / nsSince(startMs), 'queries/s', queries);
+/** Measures queries for random records, after an equally long warm-up. */
+function queryRate(query: (n: number) => void): Results[string] {
+  const loop = () => {
+    let [queries, startMs] = [0, performance.now()];
+    for (; queries % 100 !== 0 || nsSince(startMs) < 1e6 * task.loopMs || queries === 0; queries++)
+      query(randomRecord());
+    return result((1e9 * queries) / nsSince(startMs), 'queries/s', queries);
+  };
+  loop();
+  return loop();
 }
 
 async function overwrite(store: PackageStore): Promise<Results> {

@@ -27,7 +27,7 @@ const parameters = {
 } as const;
 
 type Sizes = Record<keyof typeof parameters, number>;
-type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted' | 'isStored'>;
+type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted' | 'isStored' | 'cacheBytes'>;
 /** Returns false if the result with this name may be skipped. */
 type Wants = (name: string) => boolean;
 
@@ -36,7 +36,8 @@ const OF_LOAD = ['load', 'load, peak RSS', 'file'];
 const OF_RESTART = ['first get, restart', 'first query, restart'];
 const OF_THREADS = ['RSS', 'first get, new thread', 'first query, new thread'];
 const OF_START = [...OF_THREADS, ...OF_RESTART];
-const OF_READS = ['get, hot keys', 'get, random keys', 'query', 'iteration'];
+/** "query" returns records, and "query, keys" only their keys. */
+const OF_READS = ['get, hot keys', 'get, random keys', 'query', 'query, keys', 'iteration'];
 const OF_OVERWRITES = ['', ', writer pause', ', reader pause', ', peak RSS'].map(
   (part) => `overwrites${part}`,
 );
@@ -119,28 +120,26 @@ async function measure(contender: Contender, sizes: Sizes, wants: Wants): Promis
   if (wants('import')) Object.assign(results, await measureImport(contender, sizes));
   if (!isThisBuild)
     return { ...results, ...variantOf(results, STORED), ...variantOf(results, CACHED) };
+  const stored = { build: TANGOLOG.build, isStored: true };
   return {
     ...results,
-    ...(await measureOptions(sizes, wants)),
+    ...(await measureVariant(STORED, stored, sizes, wants)),
+    ...(await measureVariant(CACHED, { ...stored, cacheBytes: CACHE_BYTES }, sizes, wants)),
     ...(await measureLarger(sizes, wants)),
   };
 }
 
-/** Measures stored indexes, and then the same store with `cacheBytes`. */
-async function measureOptions(sizes: Sizes, wants: Wants): Promise<Results> {
-  const wantsWith = (suffix: Variant) => (name: string) =>
-    VARIANTS[suffix].includes(name) && wants(name + suffix);
-  let cached: Results = {};
-  const stored = await withLoaded(
-    { build: TANGOLOG.build, isStored: true },
-    sizes,
-    async (store) => {
-      const results = await reopen(store, sizes, wantsWith(STORED));
-      cached = await reopen({ ...store, cacheBytes: CACHE_BYTES }, sizes, wantsWith(CACHED));
-      return results;
-    },
-  );
-  return { ...variantOf(stored, STORED), ...variantOf(cached, CACHED) };
+/** Measures a store that has the options of a variant from its creation on, as an application's would. */
+async function measureVariant(
+  suffix: Variant,
+  contender: Contender,
+  sizes: Sizes,
+  wants: Wants,
+): Promise<Results> {
+  const wanted = VARIANTS[suffix].filter((name) => wants(name + suffix));
+  if (wanted.length === 0) return {};
+  const use = (store: PackageOptions) => reopen(store, sizes, (name) => wanted.includes(name));
+  return variantOf(await withLoaded(contender, sizes, use), suffix);
 }
 
 async function measureLarger(sizes: Sizes, wants: Wants): Promise<Results> {

@@ -30,8 +30,10 @@ export interface PackageStore extends AsyncDisposable {
   put(pairs: Pairs): Promise<unknown>;
   get(key: string): Package;
   values(): Iterable<Package>;
-  /** Queries the index with one row per file. */
-  ownersOf(file: string): string[];
+  /** Queries the index with one row per file, and returns the keys with their decoded records. */
+  ownersOf(file: string): [string, Package][];
+  /** Like ownersOf(), but reads only the keys. */
+  ownerKeysOf(file: string): string[];
 }
 
 const TEXT = 'a short description of the package, and of what it is for; '.repeat(400);
@@ -73,7 +75,12 @@ export async function openPackages(options: PackageOptions): Promise<PackageStor
     put: (pairs) => Promise.all(Array.from(pairs, ([key, value]) => map.set(key, value))),
     get: (key) => map.get(key)!,
     values: () => map.values(),
-    ownersOf: (file) => map.find('file', file).map(([key]) => key),
+    ownersOf: (file) => map.find('file', file),
+    // In earlier builds, keys() has no parameter.
+    ownerKeysOf:
+      map.keys.length > 0
+        ? (file) => [...map.keys({ index: 'file', equals: file })]
+        : (file) => map.find('file', file).map(([key]) => key),
     [Symbol.asyncDispose]: () => tango.close(),
   };
 }
@@ -119,7 +126,8 @@ function openLmdb(path: string): PackageStore {
     *values() {
       for (const { value } of packages.getRange()) yield value;
     },
-    ownersOf: (file) => [...files.getValues(file)],
+    ownersOf: (file) => [...files.getValues(file)].map((name) => [name, packages.get(name)!]),
+    ownerKeysOf: (file) => [...files.getValues(file)],
     [Symbol.asyncDispose]: () => root.close(),
   };
 }
@@ -133,7 +141,10 @@ function openSqlite(directory: string): PackageStore {
     CREATE TABLE IF NOT EXISTS files (file TEXT, name TEXT, PRIMARY KEY (file, name)) WITHOUT ROWID`);
   const select = database.prepare('SELECT value FROM packages WHERE name = ?').pluck();
   const scan = database.prepare('SELECT value FROM packages').pluck();
-  const owners = database.prepare('SELECT name FROM files WHERE file = ?').pluck();
+  const owners = database
+    .prepare('SELECT name, value FROM files JOIN packages USING (name) WHERE file = ?')
+    .raw();
+  const ownerKeys = database.prepare('SELECT name FROM files WHERE file = ?').pluck();
   const replace = database.prepare('REPLACE INTO packages VALUES (?, ?, ?)');
   const addFile = database.prepare('INSERT INTO files VALUES (?, ?)');
   const deleteFile = database.prepare('DELETE FROM files WHERE file = ? AND name = ?');
@@ -152,7 +163,8 @@ function openSqlite(directory: string): PackageStore {
     *values() {
       for (const text of scan.iterate<string>()) yield JSON.parse(text);
     },
-    ownersOf: (file) => owners.all(file) as string[],
+    ownersOf: (file) => (owners.all(file) as string[][]).map((row) => [row[0], JSON.parse(row[1])]),
+    ownerKeysOf: (file) => ownerKeys.all(file) as string[],
     [Symbol.asyncDispose]: async () => database.close(),
   };
 }
