@@ -117,6 +117,10 @@ function openLmdb(path: string): PackageStore {
       index('putSync', name, value);
     }
   };
+  const ownerKeysOf = (file: string): string[] => {
+    root.resetReadTxn();
+    return [...files.getValues(file)];
+  };
   return {
     put: (pairs) => root.transaction(() => put(pairs)),
     get(key) {
@@ -126,8 +130,8 @@ function openLmdb(path: string): PackageStore {
     *values() {
       for (const { value } of packages.getRange()) yield value;
     },
-    ownersOf: (file) => [...files.getValues(file)].map((name) => [name, packages.get(name)!]),
-    ownerKeysOf: (file) => [...files.getValues(file)],
+    ownersOf: (file) => ownerKeysOf(file).map((name) => [name, packages.get(name)!]),
+    ownerKeysOf,
     [Symbol.asyncDispose]: () => root.close(),
   };
 }
