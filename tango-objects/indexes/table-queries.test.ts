@@ -5,6 +5,7 @@ import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import type { ReplicatedMap } from '../map/replicated-map.ts';
 import type { Tango } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
+import { heapBytes } from '../testing/support/heap-bytes.ts';
 import { withStore } from '../testing/support/stored-index.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
@@ -97,5 +98,30 @@ for (const [kind, cacheBytes] of [['map'], ['map', 65_536], ['sortedMap', 65_536
     await withStore(directory, use, { cacheBytes, compaction: false });
   });
 }
+
+test('a string from a query retains only a few hundred bytes', async () => {
+  const directory = temporaryDirectory();
+  const itemsOf = (tango: Tango) =>
+    tango.map<string, Item>('items', { indexes: { group: ({ group }) => group } });
+  const ids = Array.from({ length: 200 }, (_, n) => `${n}`.padEnd(40, '.'));
+  await withStore(directory, async (tango) => {
+    const map = await itemsOf(tango);
+    const fields = { group: 0, text: '', rest: 'x'.repeat(2000) };
+    await Promise.all(ids.map((id) => map.set(id, { ...fields, text: id })));
+    await tango.checkpoint();
+  });
+  await withStore(directory, async (tango) => {
+    const map = await itemsOf(tango);
+    const firstKey = () => map.keys({ index: 'group', equals: 0 }).next().value;
+    const firstText = () => map.range({ index: 'group' }).next().value[1].text;
+    for (const read of [firstKey, firstText]) {
+      const before = heapBytes();
+      const strings = Array.from({ length: 5000 }, read);
+      const bytes = (heapBytes() - before) / strings.length;
+      ok(bytes < 700, `${read.name}: bytes=${bytes}`);
+      equal(strings.splice(0)[0], ids[0]);
+    }
+  });
+});
 
 test.run();
