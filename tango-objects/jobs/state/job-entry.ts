@@ -88,11 +88,11 @@ export interface JobEntry<T> extends JobSpec<T> {
   /** True if an attempt was released, so the run has begun even if `attempt` is 0. */
   readonly wasReleased: boolean;
   readonly isolation: Isolation | undefined;
-  /** What the latest attempt has reported. Jobs that do not use them lack this field and the next two. */
-  readonly progress?: Stored<unknown>;
+  /** What the latest attempt has reported. */
+  readonly progress: Stored<unknown> | undefined;
   /** The result of a finished job, or of the previous run of a repeating job. */
-  readonly kept?: KeptResult | undefined;
-  readonly isDone?: boolean;
+  readonly kept: KeptResult | undefined;
+  readonly isDone: boolean | undefined;
 }
 
 export function stateOf({ worker, failure, isDone }: JobEntry<unknown>): JobState {
@@ -116,7 +116,10 @@ export function awaitsPlannedRun(job: JobEntry<unknown>): boolean {
   return !hasBegun(job) && job.dueAt === job.plannedAt && !job.timing?.isExtra;
 }
 
-/** Returns the entry of a job that has never been taken. */
+/**
+ * Returns the entry of a job that has never been taken. It has every field, because a spread that adds a
+ * field is many times slower than a spread that replaces a field.
+ */
 export function newJob<T>(
   key: string,
   number: number,
@@ -137,6 +140,9 @@ export function newJob<T>(
     wasReleased: false,
     isolation: undefined,
     timing,
+    progress: undefined,
+    kept: undefined,
+    isDone: undefined,
   };
 }
 
