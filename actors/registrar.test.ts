@@ -6,6 +6,7 @@ import type { TangoError } from '../common/tango-error.ts';
 import { Flight } from '../shared-memory/flight.ts';
 import { codeOf } from '../shared-memory/testing/fixtures.ts';
 import { until, within } from '../shared-memory/testing/within.ts';
+import { allocateThreadTable, ThreadTable } from '../shared-memory/thread-table.ts';
 import { ThreadState } from '../shared-memory/thread-table-layout.ts';
 import { sequencerActor } from './actor-ids.ts';
 import type { SocketAddress } from './local-socket.ts';
@@ -28,6 +29,8 @@ const SIZES = {
 const OWNER = 1;
 const FIRST = 2;
 const INDEXES = 3;
+/** The table of an owner that has not failed to listen. */
+const THREADS = new ThreadTable(allocateThreadTable(1));
 
 const registering = suite('registrar');
 
@@ -62,7 +65,7 @@ function dial(address: SocketAddress, ...says: (string | Buffer)[]) {
 }
 
 function register(address: SocketAddress, onClosed = (): void => {}): Promise<Attachment> {
-  return soon('a registration', Attachment.register(address, onClosed));
+  return soon('a registration', Attachment.register(address, THREADS, onClosed));
 }
 
 registering.after.each(async () => {
@@ -213,7 +216,7 @@ registering('closes even if unregistered peers keep connections open', async () 
 registering('closes in the middle of handshakes', async () => {
   for (let round = 0; round < 30; round++) {
     const { memory, registrar } = await listen();
-    const racing = [1, 2].map(() => Attachment.register(registrar.address, () => {}));
+    const racing = [1, 2].map(() => Attachment.register(registrar.address, THREADS, () => {}));
     for (let i = 0; i < round % 8; i++) await new Promise((resolve) => setImmediate(resolve));
     await soon('the registrar closing', registrar.close());
     for (const one of await soon('the handshakes', Promise.allSettled(racing))) {

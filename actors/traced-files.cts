@@ -7,7 +7,7 @@ require.resolve('../runtime/log-worker.js');
 require.resolve('../tango-objects/pool/pool-entry.cjs');
 require.resolve('../actors/cwd-fallback.cjs');
 
-require.resolve('comlink');
+require.resolve('comlink/dist/umd/comlink.js');
 require.resolve('comlink/dist/umd/node-adapter.js');
 require.resolve('croner');
 require.resolve('koffi');

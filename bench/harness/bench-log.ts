@@ -49,9 +49,9 @@ export async function attachClient(
   handle: TangoHandle,
   kind: LinkKind = handle.link,
 ): Promise<AttachedClient> {
-  const attachment = await Attachment.register(handle.registrar, () => {});
-  const { thread, incarnation } = attachment.registration;
   const memory = new LogMemory(handle.buffers);
+  const attachment = await Attachment.register(handle.registrar, memory.threads, () => {});
+  const { thread, incarnation } = attachment.registration;
   const { times } = handle;
   const flight = new Flight(memory.threads, thread);
   const host = new ClientHost({ memory, kind, flight, thread, incarnation, times, repair });
