@@ -106,9 +106,9 @@ async function cycle(subject: Subject, task: Task & { kind: 'cycle' }): Promise<
 async function idle(subject: Subject, users: Users, task: Task & { kind: 'idle' }) {
   const stop = await startBeside(subject, users, task);
   await sleep(task.settleMs);
-  const [beforeNs, startMs] = [cpuNs(), performance.now()];
+  const [beforeNs, startMs] = [cpuNs(), nowMs()];
   await sleep(task.ms);
-  const percent = (100 * (cpuNs() - beforeNs)) / (1e6 * (performance.now() - startMs));
+  const percent = (100 * (cpuNs() - beforeNs)) / (1e6 * (nowMs() - startMs));
   await users.addPoint(SMALL_KEYS[0]);
   await stop();
   return { succeeded: 1, percent };
@@ -168,12 +168,12 @@ async function serve(users: Users, task: Task & { kind: 'requests' }): Promise<M
   };
   await Promise.all(Array.from({ length: WARM_UP_CLIENTS }, warmUp));
   await sleep(task.settleMs);
-  const [beforeNs, startMs, everyMs] = [cpuNs(), performance.now(), 1000 / task.perSecond];
+  const [beforeNs, startMs, everyMs] = [cpuNs(), nowMs(), 1000 / task.perSecond];
   const replies: unknown[] = [];
   while (replies.length * everyMs < task.ms) {
     await sleep(everyMs);
     // Requests start on schedule, whether or not the earlier requests have completed.
-    while (replies.length * everyMs < performance.now() - startMs) replies.push(request());
+    while (replies.length * everyMs < nowMs() - startMs) replies.push(request());
   }
   await Promise.all(replies);
   const ns = (cpuNs() - beforeNs) / replies.length;
@@ -258,6 +258,11 @@ function checkScores(users: Users, keys: readonly string[], points: number): voi
 function cpuNs(): number {
   const { user, system } = process.cpuUsage();
   return 1000 * (user + system);
+}
+
+/** The first use of `performance` would load node:perf_hooks, and add that to the measured CPU time. */
+function nowMs(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
 }
 
 function sleep(ms: number): Promise<void> {
