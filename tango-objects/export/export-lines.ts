@@ -34,13 +34,12 @@ export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
         plan.onSkipped(object, error);
       });
     if (lines === undefined) continue;
-    const head = { object: object.name, class: object.type };
     let elements = 0;
     for await (const fields of lines) {
       elements++;
-      yield formatLine({ ...head, ...fields });
+      yield formatLine({ object: object.name, class: object.type, ...fields });
     }
-    if (elements === 0) yield formatLine(head);
+    if (elements === 0) yield formatLine({ object: object.name, class: object.type });
     count += Math.max(1, elements);
   }
   yield formatLine(trailerLine(count));

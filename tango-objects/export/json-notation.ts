@@ -193,7 +193,7 @@ class Reader {
 
   #plain(json: { [name: string]: Json }, names: readonly string[], onCreated: OnCreated): object {
     const object = onCreated({});
-    const attributes = { writable: true, enumerable: true, configurable: true };
+    const attributes = { value: undefined, writable: true, enumerable: true, configurable: true };
     for (const name of names) {
       const unescaped = name.startsWith(TAG_PREFIX) ? name.slice(1) : name;
       // Assigning to `__proto__` would change the object's prototype.

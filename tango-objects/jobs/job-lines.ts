@@ -138,8 +138,19 @@ function fieldsOf(job: SavedEntry<unknown>): Fields {
   // `wasReleased` matters only in a group and when a schedule changes, so other jobs omit it.
   const interrupted = job.wasReleased && (repeats(job.terms) || job.terms.group !== undefined);
   const next = job.next && specFields(job.next);
-  const progress = { plannedAt, attempt, error, interrupted, failed, isolated, next };
-  const outcome = { progress: job.progress, done: job.isDone, ...job.kept };
+  const { progress, isDone: done, kept } = job;
+  const state = {
+    plannedAt,
+    attempt,
+    error,
+    interrupted,
+    failed,
+    isolated,
+    next,
+    progress,
+    done,
+    ...kept,
+  };
   const defaults = {
     plannedAt: dueAt,
     attempt: 0,
@@ -148,7 +159,7 @@ function fieldsOf(job: SavedEntry<unknown>): Fields {
     isolated: false,
     done: false,
   };
-  return { key, ...specFields(job), ...withoutDefaults({ ...progress, ...outcome }, defaults) };
+  return { key, ...specFields(job), ...withoutDefaults(state, defaults) };
 }
 
 /** Omits `isImmediate`, so an imported job is due only once its `dueAt` has passed. */
@@ -178,7 +189,9 @@ function jobOf(fields: Fields): SavedEntry<unknown> {
   const { progress, result } = fields;
   const isKept = isDone || result !== undefined || fields.expiresAt !== undefined;
   return {
-    ...spec,
+    data: spec.data,
+    terms: spec.terms,
+    dueAt: spec.dueAt,
     isDone,
     progress,
     kept: isKept ? { result, expiresAt: timeOf(fields, 'expiresAt') } : undefined,

@@ -90,7 +90,13 @@ function* unfinishedJobs<T>(table: JobTable<T>): Iterable<SavedJob<T>> {
 function savedEntry<T>(job: JobEntry<T>): SavedEntry<T> {
   const { key, terms, dueAt, plannedAt, attempt, error, wasReleased, next, kept } = job;
   return {
-    ...{ key, terms, dueAt, plannedAt, attempt, error, wasReleased },
+    key,
+    terms,
+    dueAt,
+    plannedAt,
+    attempt,
+    error,
+    wasReleased,
     data: forReader(job.data),
     isFailed: stateOf(job) === 'failed',
     isDone: stateOf(job) === 'done',
