@@ -1,4 +1,4 @@
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { connect, createServer, Server, type Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -72,6 +72,22 @@ registering.after.each(async () => {
   for (const socket of sockets.splice(0)) socket.destroy();
   for (const worker of workers.splice(0)) await worker.terminate();
   for (const registrar of registrars.splice(0)) await soon('a registrar', registrar.close());
+});
+
+registering('retries a deferred listen that has failed, and a thread waits for that', async () => {
+  const memory = new LogMemory(allocateLog(SIZES, { streamsMax: 64 }));
+  memory.layoutStore.propose(firstProjection(2, 2, sequencerActor(0)));
+  const registrar = await Registrar.listen(memory, new Flight(memory.threads, OWNER), FIRST, true);
+  registrars.push(registrar);
+  const { listen } = Server.prototype;
+  Server.prototype.listen = () => {
+    throw new Error('denied');
+  };
+  registrar.listenIfDeferred(() => {});
+  Server.prototype.listen = listen;
+  const attachment = Attachment.register(registrar.address, memory.threads, () => {});
+  assert.is((await soon('a registration', attachment)).registration.thread, FIRST);
+  assert.not(memory.threads.isOwnerRetrying());
 });
 
 registering('gives each thread an index and an incarnation of its own', async () => {

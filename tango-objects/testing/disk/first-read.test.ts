@@ -1,6 +1,7 @@
 /** The owner listens for threads only from the first read of `handle` (protocol.md#stand-ins). */
 import { execFile } from 'node:child_process';
 import { chmodSync } from 'node:fs';
+import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
@@ -8,7 +9,9 @@ import * as assert from 'uvu/assert';
 import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 
-const PROGRAM = fileURLToPath(new URL('./first-read-process.js', import.meta.url));
+const PROGRAM = fileURLToPath(
+  new URL(`./first-read-worker${extname(import.meta.url)}`, import.meta.url),
+);
 const WARNING = 'TANGO_THREAD_NOT_STARTED';
 
 const firstRead = suite('the first read of the handle');

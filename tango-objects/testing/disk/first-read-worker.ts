@@ -7,14 +7,14 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { attach, open, type Tango, type TangoError, type TangoHandle } from 'tangolog';
 
-const NOBODY = 65_534;
+const UNPRIVILEGED_ID = 65_534;
 const [situation, directory] = process.argv.slice(2);
 const warnings: unknown[] = [];
 
 const SITUATIONS: Record<string, (tango: Tango) => Promise<string>> = {
   async 'dropped privileges'(tango) {
-    process.setgid?.(NOBODY);
-    process.setuid?.(NOBODY);
+    process.setgid?.(UNPRIVILEGED_ID);
+    process.setuid?.(UNPRIVILEGED_ID);
     return changeInWorker(tango.handle);
   },
   async cluster(tango) {
@@ -117,8 +117,11 @@ function withSockets(outcome: string): string {
   return [outcome, ...(sockets ?? [])].join(' ');
 }
 
-if (isMainThread) {
+async function main(): Promise<void> {
+  if (!isMainThread) return parentPort?.postMessage(await change(workerData));
   process.on('warning', ({ code }: NodeJS.ErrnoException) => code && warnings.push(code));
   const outcome = await SITUATIONS[situation](await open({ directory }));
   if (outcome !== '') console.log(outcome, ...new Set(warnings));
-} else parentPort?.postMessage(await change(workerData));
+}
+
+void main();
