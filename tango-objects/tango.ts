@@ -504,6 +504,7 @@ export function open(options: OpenOptions = {}): Promise<Tango> {
  * @throws `ERR_INVALID_ARGUMENT` if the handle or an option is invalid.
  * @throws `ERR_TOO_MANY_THREADS` if `attachMax` threads are already attached.
  * @throws `ERR_CLOSED` if the log is closed.
+ * @throws `ERR_UNSUPPORTED` if the log's local socket cannot be created. See docs/reference/platforms.md.
  * @example
  * ```js
  * // In a worker thread, the handle comes from workerData.
