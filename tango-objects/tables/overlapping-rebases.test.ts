@@ -63,6 +63,16 @@ rebases('a rebase catches up with more changes per step than a step normally han
   assert.is(view.entries.get(999), count);
 });
 
+rebases('a burst of changes does not lengthen the steps of a rebase', () => {
+  const view = new View();
+  const steps = view.mark(true);
+  view.fill(1000, 0);
+  steps.next();
+  view.fill(3000, 1);
+  assert.ok([...steps].length > 4000 / 20);
+  assert.equal([view.entries.rows !== undefined, view.entries.get(2999)], [true, 1]);
+});
+
 rebases('a later rebase keeps recording when an earlier rebase switches the view', () => {
   for (const forms of [0b00, 0b01, 0b10, 0b11]) {
     const view = new View();

@@ -11,6 +11,7 @@ import { AdvisoryLock, PinKind } from '../../../shared-memory/view-table.ts';
 import { open, type Tango } from '../../tango.ts';
 import { Peer } from '../processes/peer.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { stalledCheckpoint } from '../support/stalled-checkpoints.ts';
 
 const logs = new OpenedLogs({ logBytes: 16 * 2 ** 20, entryBytesMax: 64 * 1024 });
 const test = logs.suite('vacuum rules');
@@ -38,27 +39,6 @@ test('writes no checkpoint while an old position is held, and then gives up', as
   await vacuumed;
 });
 
-/** Starts a checkpoint, and delays its first append of a secret. Resolves to the function that resumes it. */
-async function stalledCheckpoint(tango: Tango): Promise<() => Promise<unknown>> {
-  const { client } = viewsOf(tango);
-  const target = client.sharedStore ?? client;
-  const append = target.append.bind(target);
-  let resume: (() => void) | undefined;
-  target.append = (entry: Uint8Array | { payload: Uint8Array }, ...rest: unknown[]): void => {
-    const payload = Buffer.from('payload' in entry ? entry.payload : entry);
-    const copy = 'payload' in entry ? { ...entry, payload } : payload;
-    const send = (): void => Reflect.apply(append, undefined, [copy, ...rest]);
-    if (resume === undefined && payload.includes(SECRET)) resume = send;
-    else send();
-  };
-  const written = tango.checkpoint();
-  await until('the checkpoint appends a secret', () => resume !== undefined);
-  return () => {
-    resume!();
-    return written;
-  };
-}
-
 /** Opens a map whose secrets fill several entries of a checkpoint. */
 async function secretsIn(tango: Tango, options = {}) {
   const map = await tango.map('map', options);
@@ -69,7 +49,7 @@ async function secretsIn(tango: Tango, options = {}) {
 test('erases what an earlier checkpoint of this thread is still writing', async () => {
   const tango = await logs.openWithThreads({ directory: logs.directory });
   const map = await secretsIn(tango);
-  const resume = await stalledCheckpoint(tango);
+  const resume = await stalledCheckpoint(tango, SECRET);
   await map.clear();
   await Promise.all([tango.vacuum(), sleep(50).then(resume)]);
   assert.not(fileOf().includes(SECRET));
@@ -79,7 +59,7 @@ for (const [what, options] of Object.entries({ states: {}, relocations: { values
   test(`erases the ${what} of a thread whose checkpoint was taken over`, async () => {
     const tango = await logs.openWithThreads({ directory: logs.directory });
     const map = await secretsIn(tango, options);
-    const resume = await stalledCheckpoint(await logs.attach(tango));
+    const resume = await stalledCheckpoint(await logs.attach(tango), SECRET);
     const { views, sequencer } = viewsOf(tango).client.memory;
     views.unlock(AdvisoryLock.CHECKPOINT, views.owner(AdvisoryLock.CHECKPOINT));
     await map.clear();
@@ -96,7 +76,7 @@ test('rejects the copies that another process appends after the vacuum', async (
   const tango = await logs.openWithThreads(options);
   const map = await secretsIn(tango, { values: 'log' });
   const peer = await logs.addPeer(Peer.inProcess()).open(options);
-  const resume = await stalledCheckpoint(tango);
+  const resume = await stalledCheckpoint(tango, SECRET);
   await map.clear();
   await peer.run(({ tango }) => tango.vacuum());
   await resume();
