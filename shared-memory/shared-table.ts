@@ -55,7 +55,7 @@ export class SharedTable {
 }
 
 /** A collection is requested once this much shared memory may have become garbage. */
-const GARBAGE_BYTES_MAX = 32 * 2 ** 20;
+export const GARBAGE_BYTES_MAX = 32 * 2 ** 20;
 /** V8 starts an incremental collection when ordinary buffers have grown by more than 64 MiB. */
 const PRESSURE_BYTES = 65 * 2 ** 20;
 
