@@ -42,18 +42,16 @@ logUsage('counts at most what its ring covers, also for an entry larger than the
   assert.is(usage.bytesSince(501), 0);
 });
 
-logUsage('shares the limit, the free disk space and the start of the state', () => {
+logUsage('shares the limit and the start of the state', () => {
   const buffer = allocateUsage(Number.POSITIVE_INFINITY);
   const [usage, other] = [new LogUsage(buffer), new LogUsage(buffer)];
-  assert.equal([other.limit(), other.diskFree(), other.stateStart()], [Infinity, Infinity, 0]);
+  assert.equal([other.limit(), other.stateStart()], [Infinity, 0]);
   usage.setLimit(2 ** 40);
-  usage.setDiskFree(0);
   usage.raiseStateStart(9);
   usage.raiseStateStart(5);
-  assert.equal([other.limit(), other.diskFree(), other.stateStart()], [2 ** 40, 0, 9]);
+  assert.equal([other.limit(), other.stateStart()], [2 ** 40, 9]);
   usage.setLimit(Infinity);
-  usage.setDiskFree(Infinity);
-  assert.equal([other.limit(), other.diskFree()], [Infinity, Infinity]);
+  assert.is(other.limit(), Infinity);
 });
 
 logUsage('adds to a measurement what has changed since it began', () => {

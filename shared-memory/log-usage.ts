@@ -4,7 +4,7 @@
  * contents depends on them.
  *
  *    0 +---------------------------------------------------------------+
- *      | the fields TOTAL to QUOTA_SIZE, 64 bits each                  |
+ *      | the fields TOTAL to MEASURED_TOTAL, 64 bits each              |
  *  128 +---------------------------------------------------------------+
  *      | a ring of samples: sample k is the position at which the      |
  *      | total bytes passed k × the step size                          |
@@ -18,8 +18,8 @@ const TOTAL = 0;
 const STEP = 1;
 /** The size limit of each chain, or 0 for no limit. */
 const LIMIT = 2;
-/** 1 + the value of diskFree(), or 0 if unknown. */
-const DISK_FREE = 3;
+/** The value of reclaimedTo(). */
+const RECLAIMED_TO = 3;
 /** The current state of the objects does not depend on any position below this one. */
 const STATE_START = 4;
 /**
@@ -35,10 +35,6 @@ const [TRACKED_GROWTH, TRACKED_BYTES, BULK_REMOVALS] = [5, 6, 7];
 const [BASE_DATA, BASE_BYTES, BASE_REMOVALS] = [8, 9, 10];
 /** The value of TOTAL at the last measurement. */
 const MEASURED_TOTAL = 11;
-/** The value of reclaimedTo(). */
-const RECLAIMED_TO = 12;
-/** The value of quotaSize(). */
-const QUOTA_SIZE = 13;
 /** The number of 64-bit words before the ring. */
 const FIELDS = 16;
 
@@ -157,40 +153,12 @@ export class LogUsage {
     storeLong(this.#longs, LIMIT, Number.isFinite(limit) ? limit : 0);
   }
 
-  /**
-   * Returns how many more bytes the store's file can hold, or Infinity if unknown. The caller must still
-   * subtract the entries that are not durable yet or, in a shared store, the bytes by which total() exceeds
-   * StoreProgress.diskFreeTotal().
-   */
-  diskFree(): number {
-    const stored = loadLong(this.#longs, DISK_FREE);
-    return stored === 0 ? Number.POSITIVE_INFINITY : stored - 1;
-  }
-
-  setDiskFree(bytes: number): void {
-    storeLong(
-      this.#longs,
-      DISK_FREE,
-      Number.isFinite(bytes) ? Math.max(0, Math.floor(bytes)) + 1 : 0,
-    );
-  }
-
-  /** Returns the size at which the store's file has met a quota, or 0 if no quota is known. */
-  quotaSize(): number {
-    return loadLong(this.#longs, QUOTA_SIZE);
-  }
-
-  /** Call it BEFORE setDiskFree(). */
-  setQuotaSize(bytes: number): void {
-    storeLong(this.#longs, QUOTA_SIZE, bytes);
-  }
-
-  /** Returns a trim mark such that diskFree() includes all the space that trimming up to it has freed. */
+  /** Returns a trim mark such that FileUsage includes all the space that trimming up to it has freed. */
   reclaimedTo(): number {
     return loadLong(this.#longs, RECLAIMED_TO);
   }
 
-  /** Call it AFTER setDiskFree(). The mark decreases if a frozen process resumes and retains old entries. */
+  /** Call it AFTER updating FileUsage. It decreases if a frozen process resumes and retains old entries. */
   setReclaimedTo(trimMark: number): void {
     storeLong(this.#longs, RECLAIMED_TO, trimMark);
   }

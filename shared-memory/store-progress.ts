@@ -11,10 +11,8 @@
  */
 import { LONG_BYTES, loadLong, raiseLong, storeLong, WORD_BYTES } from './words.ts';
 
-const [CURSOR, DURABLE_BATCH, TRIM_MARK, RETAINED_FROM, DIRECTORY_END, DISK_FREE_TOTAL] = [
-  0, 8, 9, 10, 11, 12,
-];
-const [FAILED_SYNCS, HAS_SYNC_FAILED, UNRECORDED_PROCESS] = [13, 14, 15];
+const [CURSOR, DURABLE_BATCH, TRIM_MARK, RETAINED_FROM, DIRECTORY_END] = [0, 8, 9, 10, 11];
+const [FAILED_SYNCS, HAS_SYNC_FAILED, UNRECORDED_PROCESS] = [12, 13, 14];
 const LONGS = 16;
 
 export function allocateStoreProgress(): SharedArrayBuffer {
@@ -109,15 +107,6 @@ export class StoreProgress {
   /** Call it BEFORE the tail passes the entry. */
   raiseDirectoryEnd(position: number): void {
     raiseLong(this.#longs, DIRECTORY_END, position);
-  }
-
-  /** Returns what LogUsage.total() was when LogUsage.diskFree() was last measured. */
-  diskFreeTotal(): number {
-    return loadLong(this.#longs, DISK_FREE_TOTAL);
-  }
-
-  setDiskFreeTotal(total: number): void {
-    storeLong(this.#longs, DISK_FREE_TOTAL, total);
   }
 
   /**

@@ -52,6 +52,14 @@ export class EntryAppends {
     kind: EntryKind,
     appended: (position: Position) => void,
   ): Procedure<void> {
+    const { fileSpace, space } = this.#client;
+    const bytes = space.footprint(payload.length, streams.length);
+    if (!fileSpace.isAllocatedInternal(bytes)) {
+      // The caller may reuse its buffer while this procedure waits.
+      payload = new Uint8Array(payload);
+      if (!(yield* fileSpace.tryAllocateInternal(bytes)))
+        throw fileSpace.error('the entry', bytes, 'checkpoint', 'delete something');
+    }
     this.#pending++;
     const completion = {
       done: (position: Position) => {

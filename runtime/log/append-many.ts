@@ -64,7 +64,7 @@ export class AppendMany implements OrderedBatchListener {
     }
     if (this.#signal?.aborted) return this.#fail(abortedError(this.#signal));
     const end = this.#sliceEnd();
-    if (client.upstream === undefined && client.link === 'mailbox') this.#stageSlice(end);
+    if (client.upstream === undefined && client.link === 'mailbox') this.#claimSlice(end);
     else if (client.memory.capabilities.isRemote) this.#sendSlice(end);
     else this.#appendEach(end);
   }
@@ -134,6 +134,27 @@ export class AppendMany implements OrderedBatchListener {
       this.#isUncertain ||= mayBeApplied(error);
     },
   };
+
+  /** Stages the slice if a store's file has ample space for it. Otherwise each entry needs its own claim. */
+  #claimSlice(end: number, mayAllocate = true): void {
+    const client = this.#client;
+    const { space, fileSpace } = client;
+    let bytes = 0;
+    for (let i = this.positions.length; i < end; i++)
+      bytes += space.footprint(this.#payloads[i].length, this.#streams.length);
+    if (fileSpace.tryClaim(bytes)) {
+      try {
+        return this.#stageSlice(end);
+      } finally {
+        fileSpace.release(bytes);
+      }
+    }
+    if (!mayAllocate) return this.#appendEach(end);
+    client.run(fileSpace.allocate(bytes), {
+      done: () => client.outsideFlight(() => this.#claimSlice(end, false)),
+      failed: (error) => this.#fail(error),
+    });
+  }
 
   #stageSlice(end: number): void {
     const client = this.#client;

@@ -96,17 +96,15 @@ export function* persistTrim(client: LogAccess, position: Position): Procedure<v
 }
 
 /**
- * Has the journal allocate `bytes` in the file. Afterwards, the log's free space shows whether they fit under
- * a quota, which only growing the file reveals. Entries that were accepted but do not fit would block all
- * later changes, even deletions. A shared store accepts only what it has written, and skips this step.
+ * Asks the journal once to grow the file until `bytes` are free, and to publish the free space. The journal
+ * answers when the file has stopped growing, whether or not it has that space.
  */
-export function* allocateOnDisk(client: LogAccess, bytes: number): Procedure<void> {
-  const { sequencer, capabilities } = client.memory;
-  if (!capabilities.hasDurableMark || !capabilities.appendsLocally) return;
-  while (sequencer.rejectReason() === 0) {
-    if (yield* requestFromJournal(client, MessageType.JOURNAL_GROW, bytes)) return;
-    checkJournal(client);
-  }
+export function* allocateInJournal(client: LogAccess, bytes: number): Procedure<void> {
+  if (client.membership.blocksJournalRestart?.()) throw journalDownError('nothing was changed');
+  // A measurement is exact only if no entry waits for the journal.
+  if (bytes === 0) yield* untilDurableOrRejected(client, client.tail());
+  const { outcome } = yield* send(client, MessageType.JOURNAL_GROW, bytes);
+  if (outcome === ACTOR_EXITED) yield* pause(JOURNAL_RESTART_MS);
 }
 
 /** Has the journal begin a new segment for the positions from `position` on. See file-vacuum.ts. */

@@ -18,6 +18,7 @@ import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import type { ClientTimes, LinkKind, Membership } from './client-options.ts';
 import type { Completion } from './deferred.ts';
 import { publish } from './events.ts';
+import { FileSpace, type TimeLimit } from './file-space.ts';
 import { LogSpace } from './log-space.ts';
 import { fillRequest, type Procedure } from './procedure.ts';
 
@@ -103,6 +104,8 @@ export interface SharedStoreCalls extends FastAppender {
    * @param meanwhile Called during the wait, after this process has received new entries.
    */
   reserve(ms?: number, meanwhile?: () => void): Procedure<void> | undefined;
+  /** Adds a segment if fewer than `bytes` are free, and publishes the free space. Throws like an append. */
+  allocate(bytes: number, deadline?: TimeLimit): Procedure<void>;
   /** Ends the reservation if this thread has not used it. */
   cancelReservation(): void;
   /** Makes other processes' entries wake this thread. Call it BEFORE the last check that precedes a wait. */
@@ -134,6 +137,7 @@ export abstract class LogAccess {
   abstract readonly upstream: Upstream | undefined;
   readonly counters: Tally;
   readonly space: LogSpace;
+  readonly fileSpace: FileSpace;
   readonly scratch = new PayloadScratch();
   /** The threads that are presumed dead although they have not exited. */
   readonly suspects = new Set<ThreadIndex>();
@@ -176,6 +180,7 @@ export abstract class LogAccess {
     this.#repair = options.repair;
     this.map = map;
     this.space = new LogSpace(this);
+    this.fileSpace = new FileSpace(this);
   }
 
   /**
@@ -190,6 +195,9 @@ export abstract class LogAccess {
     completion: Completion<number>,
     kind?: EntryKind,
   ): void;
+
+  /** Has a store's file grown towards `bytes` of free space, and that space measured. 0 only measures. */
+  abstract allocateInFile(bytes: number, deadline?: TimeLimit): Procedure<void>;
 
   /** Runs a procedure and reports its outcome to `completion`. It may start before the call returns. */
   abstract run<T>(procedure: Procedure<T>, completion: Completion<T>): void;

@@ -13,14 +13,14 @@ const logSpace = suite('log space');
 logSpace('the capacity of a store does not drop while trimmed space is being reclaimed', () => {
   const sizes = { storageUnits: 1, replicas: 1, actorThreads: 3, attachMax: 1, isKept: true };
   const { memory } = smallLog(sizes);
-  const { threads, sequencer, usage } = memory;
+  const { threads, sequencer, usage, fileUsage } = memory;
   const thread = threads.claim(0, 1);
   const flight = new Flight(threads, thread);
   const { space } = clientOn({ memory, thread, flight, times: DEFAULT_TIMES });
   for (let position = 0; position < 10; position++) usage.add(MIB, position);
   sequencer.setTail(10);
   sequencer.raiseDurableMark(10);
-  usage.setDiskFree(2 * MIB);
+  fileUsage.setGrowthBytes(2 * MIB);
   const capacity = space.capacity();
   assert.not(space.isReclaiming());
 
@@ -28,7 +28,7 @@ logSpace('the capacity of a store does not drop while trimmed space is being rec
   assert.ok(space.used() <= 3 * MIB);
   assert.equal([space.capacity(), space.isReclaiming()], [capacity, true]);
 
-  usage.setDiskFree(capacity - space.used());
+  fileUsage.setGrowthBytes(capacity - space.used());
   usage.setReclaimedTo(8);
   assert.equal([space.capacity(), space.isReclaiming()], [capacity, false]);
 });

@@ -32,6 +32,7 @@ const [RESERVE_BYTES_MAX, RESERVE_SHARE] = [1024 * 1024, 1 / 64];
 interface SpaceClient {
   readonly memory: LogMemory;
   readonly map: ProjectionMap;
+  readonly fileSpace: { onSpaceUsed(): void };
 }
 
 /** Formats the sizes for an error about a limit. `free` is `max` minus `used`, and at least 0. */
@@ -39,6 +40,12 @@ export function describeSizes(needed: number, used: number, max: number): string
   const [usedBytes, maxBytes] = [Math.floor(used), Math.max(0, Math.floor(max))];
   const free = Math.max(0, maxBytes - usedBytes);
   return `needed=${Math.ceil(needed)}, free=${free}, used=${usedBytes}, max=${maxBytes}`;
+}
+
+/** Returns LogSpace.reserveBytes. */
+export function reserveBytesOf(sizes: LogMemory['sizes']): number {
+  const reserve = Math.min(RESERVE_BYTES_MAX, Math.floor(RESERVE_SHARE * nominalBytes(sizes)));
+  return sizes.hasWindow ? reserve : 0;
 }
 
 /** One thread's space accounting. All sizes are summed over the chains, and count one replica per chain. */
@@ -51,8 +58,8 @@ export class LogSpace {
   /** The value of `pending` at which it is added to the shared total. */
   readonly flushBytes: number;
   /**
-   * The part of free() that only deletions and checkpoints may use. It is allocated in the store's file in
-   * advance, so that other files cannot use it up. It is 0 unless the log is on disk.
+   * The part of free() that only deletions and checkpoints may use (file-space.ts). It is 0 unless the log is
+   * on disk.
    */
   readonly reserveBytes: number;
   /** The bytes that this thread has appended but not yet added to the shared total. */
@@ -62,9 +69,7 @@ export class LogSpace {
     this.#client = client;
     this.streamBytes = client.memory.sequencer.headerWords * WORD_BYTES;
     this.flushBytes = client.memory.usage.step / FLUSHES_PER_STEP;
-    const { sizes } = client.memory;
-    const reserve = Math.min(RESERVE_BYTES_MAX, Math.floor(RESERVE_SHARE * nominalBytes(sizes)));
-    this.reserveBytes = sizes.hasWindow ? reserve : 0;
+    this.reserveBytes = reserveBytesOf(client.memory.sizes);
   }
 
   /** Returns the approximate size of an entry, in memory and on disk. */
@@ -84,7 +89,8 @@ export class LogSpace {
     const { sequencer, usage } = this.#client.memory;
     usage.add(this.pending, Math.max(0, sequencer.tail() - 1));
     this.pending = 0;
-    if (this.#backlog() <= BACKLOG_BYTES_MAX || sequencer.isPaused()) return;
+    this.#client.fileSpace.onSpaceUsed();
+    if (this.backlog() <= BACKLOG_BYTES_MAX || sequencer.isPaused()) return;
     const half = usage.positionBefore(BACKLOG_BYTES_MAX / 2) + 1;
     sequencer.pauseUntilDurable(Math.min(half, sequencer.tail()));
   }
@@ -170,16 +176,16 @@ export class LogSpace {
     return Math.min(this.used(0), this.used(position) + usage.step + sharedFile.segmentBytes);
   }
 
+  /** Returns the free bytes for which a store's file need not grow. */
+  allocated(): number {
+    const { usage, fileUsage } = this.#client.memory;
+    return Math.max(0, fileUsage.allocatedEnd() - usage.total() - this.pending);
+  }
+
   /** Returns the free bytes in memory or on disk, regardless of the limit. */
   free(): number {
     const { memory, map } = this.#client;
-    if (memory.sizes.hasWindow) {
-      const { usage, storeProgress } = memory;
-      const usedSince = storeProgress
-        ? usage.total() - storeProgress.diskFreeTotal()
-        : this.#backlog();
-      return Math.max(0, usage.diskFree() - usedSince);
-    }
+    if (memory.sizes.hasWindow) return memory.fileUsage.growthBytes() + this.allocated();
     const { count, chunkBytes } = memory.unit(0).chunks;
     const [all, used] = [count * chunkBytes * this.chains, this.used()];
     if (used < all * COUNT_CHUNKS_SHARE) return all - used;
@@ -199,7 +205,7 @@ export class LogSpace {
   }
 
   /** Returns the bytes that the journal has yet to flush, or 0 without a journal, as in a shared store. */
-  #backlog(): number {
+  backlog(): number {
     const { sequencer, usage, capabilities } = this.#client.memory;
     return capabilities.hasDurableMark && capabilities.appendsLocally
       ? usage.bytesSince(sequencer.durableMark())

@@ -7,6 +7,7 @@ import { firstProjection, NO_SEQUENCER } from '../../actors/projection.ts';
 import { THREAD_COUNTERS } from '../../actors/thread-counters.ts';
 import { allocateCounters } from '../../shared-memory/counters.ts';
 import { streamHeaderWords } from '../../shared-memory/entry-layout.ts';
+import { allocateFileUsage } from '../../shared-memory/file-usage.ts';
 import { allocateHostTable } from '../../shared-memory/host-table.ts';
 import { allocateUsage } from '../../shared-memory/log-usage.ts';
 import { allocateProcessTable } from '../../shared-memory/process-table.ts';
@@ -107,6 +108,7 @@ function smallBuffers(sizes: GivenSizes): LogBuffers {
     mailboxes: new SharedArrayBuffer(8),
     counters,
     views: allocateViewTable(threads),
+    fileUsage: allocateFileUsage(threads),
     usage: allocateUsage(Math.min(logBytes, chunks * chunkBytes), 0, USAGE_SAMPLES),
     verdicts: new SharedArrayBuffer(verdicts * LONG_BYTES),
     ...(sizes.isShared && {

@@ -1,6 +1,6 @@
 /**
- * Manages the size of a store's file, for the journal or for the maintainer of a shared store. It grows the
- * file ahead of need, publishes how much more the store can hold, and decides when the file shrinks.
+ * Manages the size of a store's file, for the journal or for the threads of a shared store. It grows the
+ * file as runtime/log/file-space.ts requires, publishes the free space, and decides when the file shrinks.
  *
  * The file system reports its free space, but not a quota. A quota shows only when the file cannot grow
  * although there is free space. From then on the disk counts as full for all threads of the process, until
@@ -15,8 +15,6 @@ import { ShrinkSchedule } from './shrinking.ts';
 
 /** How long the free space is cached, and how long the file is not grown after a failed attempt. */
 const CACHE_MS = 100;
-/** The most segments for a backlog. At the default size, they hold twice the largest backlog. */
-const AHEAD_SEGMENTS_MAX = 4;
 
 export class FileUpkeep {
   readonly #client: LogAccess;
@@ -31,7 +29,7 @@ export class FileUpkeep {
 
   /** Whether the file is at a quota. Only a successful tryGrow() can show that the quota was raised. */
   get isAtQuota(): boolean {
-    return this.#client.memory.usage.quotaSize() !== 0;
+    return this.#client.memory.fileUsage.quotaSize() !== 0;
   }
 
   get isShrinking(): boolean {
@@ -49,7 +47,8 @@ export class FileUpkeep {
     grow = () => writer.segments.grow(),
   ): boolean {
     const nowMs = this.#client.context.now();
-    const isEnough = writer.freeBytes(0) >= wantedBytes && !this.isAtQuota;
+    const isEnough =
+      writer.freeBytes(0) - this.#bytesAfter(writer) >= wantedBytes && !this.isAtQuota;
     if (isEnough || nowMs < this.#retryMs) return false;
     try {
       this.#client.outsideFlight(grow);
@@ -62,46 +61,37 @@ export class FileUpkeep {
     }
   }
 
-  /**
-   * Call BEFORE the journal writes a batch. Allocates the space of the backlog, so that writers learn of a
-   * quota before they have appended entries that cannot be written.
-   */
-  growForBacklog(writer: SegmentWriter): void {
-    const { memory, space } = this.#client;
-    const backlog = memory.usage.bytesSince(writer.mark);
-    // The reserve is always allocated.
-    if (backlog <= space.reserveBytes / 2 || this.isAtQuota || this.isShrinking) return;
-    // If the backlog needs several batches, writers outrun the disk, and will replace what is written.
-    const expected = backlog > writer.segmentBytes ? 2 * backlog : backlog;
-    const wanted =
-      space.reserveBytes + Math.min(expected, AHEAD_SEGMENTS_MAX * writer.segmentBytes);
-    while (writer.bytes <= space.limit && this.tryGrow(writer, wanted));
-  }
-
   /** Call after a write has failed for lack of space. */
   onFull(writer: SegmentWriter): void {
     this.#measured.size = -1;
     const isQuota = this.#reported(writer) >= writer.segmentBytes;
-    this.#client.memory.usage.setQuotaSize(isQuota ? writer.bytes : 0);
+    this.#client.memory.fileUsage.setQuotaSize(isQuota ? writer.bytes : 0);
   }
 
   /** Publishes the file's size, and how much more it can hold with the space below `reclaimedTo` free. */
   publish(writer: SegmentWriter, reclaimedTo: number): void {
-    const { usage, storeProgress, journalStats } = this.#client.memory;
+    const { usage, fileUsage, journalStats } = this.#client.memory;
+    const allocated = writer.freeBytes(0);
     journalStats[JournalStat.FILE_BYTES] = writer.bytes;
+    // Read the total FIRST, so that an entry that is appended meanwhile lowers the result.
+    fileUsage.setAllocatedEnd(usage.total() - this.#bytesAfter(writer) + allocated);
     // Repeat if another thread has found a quota meanwhile, because its estimate may have been overwritten.
-    for (let quotaSize = -1; quotaSize !== usage.quotaSize(); ) {
-      quotaSize = usage.quotaSize();
-      usage.setDiskFree(writer.freeBytes(this.#growthBytes(writer, quotaSize)));
+    for (let quotaSize = -1; quotaSize !== fileUsage.quotaSize(); ) {
+      quotaSize = fileUsage.quotaSize();
+      fileUsage.setGrowthBytes(writer.freeBytes(this.#growthBytes(writer, quotaSize)) - allocated);
     }
-    // Other threads may have appended entries that `writer` does not know.
-    storeProgress?.setDiskFreeTotal(Math.max(0, usage.total() - usage.bytesSince(writer.mark)));
     usage.setReclaimedTo(reclaimedTo);
   }
 
   /** Call it regularly. Returns whether to call shrink(). */
-  isShrinkDue({ segments }: SegmentWriter): boolean {
-    return this.#shrinking.isDue(segments, this.#client.context.now(), this.isAtQuota);
+  isShrinkDue(writer: SegmentWriter): boolean {
+    const nowMs = this.#client.context.now();
+    return this.#shrinking.isDue(writer.segments, nowMs, this.isAtQuota, this.keptSegments(writer));
+  }
+
+  /** Returns how many more free segments than usual shrinking must retain, for the next checkpoint. */
+  keptSegments(writer: SegmentWriter): number {
+    return Math.floor(this.#client.fileSpace.ampleBytes() / writer.usableSegmentBytes);
   }
 
   /**
@@ -117,13 +107,19 @@ export class FileUpkeep {
     }
   }
 
+  /** Returns an upper bound for the bytes of the entries that `writer` does not know. */
+  #bytesAfter({ mark }: SegmentWriter): number {
+    const { usage } = this.#client.memory;
+    return mark >= this.#client.tail() ? 0 : usage.bytesSince(mark) + usage.step;
+  }
+
   /** Returns how many bytes the file can grow, or Infinity if that is unknown. */
   #growthBytes(writer: SegmentWriter, quotaSize: number): number {
     const [size, nowMs] = [writer.bytes, this.#client.context.now()];
     if (size === quotaSize) return 0;
     // Another thread has grown the file since `writer` listed its segments.
     if (size < quotaSize && writer.file.size() >= quotaSize) return quotaSize - size;
-    if (quotaSize !== 0) this.#client.memory.usage.setQuotaSize(0);
+    if (quotaSize !== 0) this.#client.memory.fileUsage.setQuotaSize(0);
     if (size !== this.#measured.size || nowMs >= this.#measured.atMs + CACHE_MS)
       this.#measured = { bytes: this.#reported(writer), atMs: nowMs, size };
     return this.#measured.bytes;

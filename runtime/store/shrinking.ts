@@ -36,32 +36,59 @@ export interface ShrinkCalls {
 /** A step that rearranges the file, such as shrinkStep(). */
 export type FileStep<T> = (writer: SegmentWriter, calls: ShrinkCalls) => T;
 
-/** Returns true if more than half of the segments, and more than FREE_TOLERATED, are free. */
-export function isWorthShrinking({ count, usedCount }: SegmentCounts): boolean {
-  return count - usedCount > Math.max(usedCount, FREE_TOLERATED) && count <= MOVABLE_MAX;
+/** Returns true if more than half of the segments are free, and more than FREE_TOLERATED besides `kept`. */
+export function isWorthShrinking({ count, usedCount }: SegmentCounts, kept = 0): boolean {
+  return count - usedCount > Math.max(usedCount, FREE_TOLERATED + kept) && count <= MOVABLE_MAX;
 }
 
 /**
  * Runs the next step and returns true if it was the last. If it throws, the file must be read again.
  * @param free How many free segments to retain, at least 1.
+ * @param kept How many more to retain at the end of the file, from where releaseEnd() can remove them.
  */
 export function shrinkStep(
   writer: SegmentWriter,
-  { writeEmpty, blocking }: ShrinkCalls,
+  calls: ShrinkCalls,
   free = FREE_RETAINED,
+  kept = 0,
 ): boolean {
+  const { writeEmpty, blocking } = calls;
   const { segments } = writer;
   const count = segments.usedCount + free;
-  if (count >= segments.count || segments.count > MOVABLE_MAX) return true;
+  if (count + kept >= segments.count || segments.count > MOVABLE_MAX) return true;
   if (!writer.hasBegunSegment || (segments.index ?? 0) >= count) writeEmpty(true);
   else if (segments.highest >= count) blocking(() => writer.moveHighest());
   else {
-    segments.dropFrom(count);
-    writeEmpty(false);
-    blocking(() => writer.truncate());
+    truncateTo(count + kept, writer, calls);
     return true;
   }
   return false;
+}
+
+/** Like isWorthShrinking(), without the unused space for the next checkpoint, which releaseEnd() removes. */
+export function isWorthShrinkingAtClose(segments: Segments): boolean {
+  if (!isWorthShrinking(segments)) return false;
+  const count = Math.min(segments.count, segments.begunCount() + FREE_TOLERATED);
+  return isWorthShrinking({ count, usedCount: segments.usedCount });
+}
+
+/** Returns how many segments remain after releaseEnd(): the segments in use, the spare and the reserve. */
+export function countAtClose(writer: SegmentWriter, reserveBytes: number): number {
+  const { count, usedCount, highest } = writer.segments;
+  const free = writer.unwritten < reserveBytes ? FREE_RETAINED : 1;
+  return Math.min(count, Math.max(highest + 1, usedCount + free));
+}
+
+/** Removes the free segments from the end of a file that is being closed. It moves no segment. */
+export function releaseEnd(writer: SegmentWriter, calls: ShrinkCalls, reserveBytes: number): void {
+  const count = countAtClose(writer, reserveBytes);
+  if (count < writer.segments.count && writer.hasBegunSegment) truncateTo(count, writer, calls);
+}
+
+function truncateTo(count: number, writer: SegmentWriter, calls: ShrinkCalls): void {
+  writer.segments.dropFrom(count);
+  calls.writeEmpty(false);
+  calls.blocking(() => writer.truncate());
 }
 
 /**
@@ -84,14 +111,15 @@ export class ShrinkSchedule {
   /**
    * Call at each step of the journal, or round of the maintainer. Returns whether to call shrinkStep().
    * @param isAtQuota See FileUpkeep. The file then keeps its size unless it is nearly empty.
+   * @param kept See shrinkStep().
    */
-  isDue(segments: SegmentCounts, nowMs: number, isAtQuota = false): boolean {
+  isDue(segments: SegmentCounts, nowMs: number, isAtQuota = false, kept = 0): boolean {
     if (this.isInProgress) return true;
-    if (segments.count >= this.#regrownCount) {
+    if (segments.count - kept >= this.#regrownCount) {
       this.#regrownCount = Number.POSITIVE_INFINITY;
       this.#backOff();
     }
-    this.#sinceMs = isWorthShrinking(segments) ? (this.#sinceMs ?? nowMs) : undefined;
+    this.#sinceMs = isWorthShrinking(segments, kept) ? (this.#sinceMs ?? nowMs) : undefined;
     if (this.#sinceMs === undefined) return false;
     const isUrgent = segments.usedCount < NEARLY_EMPTY_SHARE * segments.count && !this.#hasFailed;
     if (isAtQuota && !isUrgent) return false;

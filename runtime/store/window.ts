@@ -54,6 +54,7 @@ export function openWindow(
   sharedFile.open(file.descriptor ?? -1, shape.id, shape.segmentBytes);
   if (contents.mayHaveTrims) sharedFile.recordTrims(number, mark);
   countBytes(memory, contents);
+  memory.fileUsage.setOpened(memory.usage.total(), shape.segmentBytes - contents.end.offset);
 }
 
 /**

@@ -52,7 +52,7 @@ class FullDisk {
       },
     };
     const context = { client, holds: {}, lowestHold: () => Infinity };
-    const steps = new Backpressure(context as never, compaction, garbage as never).makeSpace(10);
+    const steps = new Backpressure(context as never, compaction, garbage as never).makeSpace(10, 0);
     for (let step = steps.next(); ; step = steps.next(), disk.nowMs++) {
       if (step.done) return step.value;
     }

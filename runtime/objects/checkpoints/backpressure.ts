@@ -1,19 +1,35 @@
 /**
  * Makes changes wait while the log has no space for them. Compaction normally stays ahead of the changes, so
- * a change waits only if changes have outrun the checkpoints, or if a hold prevents trimming.
+ * a change waits only if changes have outrun the checkpoints, or if a hold prevents trimming. In a store, an
+ * accepted change holds a claim on the file's space (runtime/log/file-space.ts).
  *
  * The limits here are promises (protocol.md#limit).
  */
 import { TangoError } from '../../../common/tango-error.ts';
-import { describeSizes, OVERSHOOT, type Position, type Procedure, pause } from '../records/log.ts';
+import {
+  describeSizes,
+  OVERSHOOT,
+  type Position,
+  type Procedure,
+  pause,
+  SPACE_WAIT_MS_MAX,
+  type SpaceUse,
+} from '../records/log.ts';
 import type { LogGarbage } from './log-garbage.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 
 /** Changes wait once the log occupies this share of the slots in its storage units. */
 const POSITIONS_SHARE_MAX = 7 / 8;
 const POLL_MS = 1;
-/** How long a change waits for another thread to release a hold, or for space to be reclaimed. */
-const WAIT_MS_MAX = 5000;
+/**
+ * A store keeps space for a second checkpoint only beyond this many times a checkpoint's size: the last
+ * checkpoint, the next one, and enough changes between them to make the next one worthwhile.
+ */
+const CHECKPOINTS_MIN = 2.75;
+
+export type ChangeUse = Extract<SpaceUse, 'change' | 'deletion' | 'bulkRemoval'>;
+/** The bytes of an entry's changes for each use, and how much they add to the data. */
+export type SpaceNeeds = Record<ChangeUse | 'growth', number>;
 
 /** What Backpressure needs from Compaction. */
 interface Compactor {
@@ -24,6 +40,8 @@ interface Compactor {
 }
 
 export class Backpressure {
+  /** The space that the change in makeSpace() needs. History gives way to it. Read-only outside. */
+  waitingBytes = 0;
   readonly #context: CheckpointContext;
   readonly #compaction: Compactor;
   readonly #garbage: LogGarbage;
@@ -31,6 +49,8 @@ export class Backpressure {
   #forcedAt: Position = -1;
   /** A hold that a change has timed out waiting for. Later changes do not wait for this hold. */
   #stuckHold: Position | undefined;
+  /** The claim for the entry that the outbox is sending. */
+  #claimed = 0;
 
   constructor(context: CheckpointContext, compaction: Compactor, garbage: LogGarbage) {
     this.#context = context;
@@ -42,54 +62,128 @@ export class Backpressure {
    * Whether a change of `bytes` would exceed the log's size limit or use space that the next checkpoint
    * needs, or the storage units are running out of slots.
    */
-  lacksSpace(bytes: number): boolean {
+  lacksSpace(bytes: number, growth = bytes): boolean {
+    const { space, fileSpace } = this.#context.client;
     const { isOn } = this.#compaction;
-    return this.#exceeds(bytes, isOn && this.#compaction.isWriting ? OVERSHOOT : 1);
+    return (
+      fileSpace.bytesFor(this.#withGrowth(bytes, growth)) + this.reservedBytes() > space.free() ||
+      this.#exceedsLimit(bytes, isOn && this.#compaction.isWriting ? OVERSHOOT : 1)
+    );
+  }
+
+  /** Claims the space for an entry of `bytes` that may all be new data, if the file has ample space. */
+  tryClaim(bytes: number): boolean {
+    const claim = this.#withGrowth(bytes, bytes);
+    const isClaimed = this.#context.client.fileSpace.tryClaim(claim);
+    if (isClaimed) this.#claimed += claim;
+    return isClaimed;
+  }
+
+  /** Grows the file so that tryClaim() succeeds, if possible. Returns any error except a lack of space. */
+  *allocate(bytes: number): Procedure<TangoError | undefined> {
+    try {
+      this.publishCheckpointBytes();
+      return void (yield* this.#context.client.fileSpace.allocate(this.#withGrowth(bytes, bytes)));
+    } catch (error) {
+      if (error instanceof TangoError) return error;
+      throw error;
+    }
+  }
+
+  release(): void {
+    this.#context.client.fileSpace.release(this.#claimed);
+    this.#claimed = 0;
+  }
+
+  /** Claims the space for an entry's changes. Returns an error for each use that has to be rejected. */
+  *errorsFor(needs: SpaceNeeds): Procedure<Partial<Record<ChangeUse, TangoError>>> {
+    const { fileSpace } = this.#context.client;
+    const removals = needs.deletion + needs.bulkRemoval;
+    try {
+      if (yield* this.makeSpace(needs.change + removals, needs.growth)) return {};
+      const change = this.spaceError(needs.change + removals);
+      if (removals === 0 || (yield* this.#claim(removals, 'deletion'))) return { change };
+      const deletion = fileSpace.error(
+        'a deletion',
+        removals,
+        'deletion',
+        'clear or drop an object',
+      );
+      const hasSpace = yield* this.#claim(needs.bulkRemoval, 'bulkRemoval');
+      return hasSpace ? { change, deletion } : { change, deletion, bulkRemoval: deletion };
+    } catch (error) {
+      if (error instanceof TangoError)
+        return { change: error, deletion: error, bulkRemoval: error };
+      throw error;
+    } finally {
+      this.waitingBytes = 0;
+    }
   }
 
   /**
    * Compacts the log, or waits for the thread that is compacting it, until there is space for a change of
-   * `bytes`. Returns false if the change has to be rejected.
+   * `bytes` that adds `growth` bytes of data. Claims that space, or returns false.
    */
-  *makeSpace(bytes: number): Procedure<boolean> {
+  *makeSpace(bytes: number, growth: number): Procedure<boolean> {
     const { client, holds, lowestHold } = this.#context;
+    const { space, fileSpace } = client;
     const compaction = this.#compaction;
     const { sequencer } = client.memory;
-    let endMs = client.context.now() + WAIT_MS_MAX;
+    const needed = this.#withGrowth(bytes, growth);
+    const claim = (): Procedure<boolean> => this.#claim(needed, 'change');
+    let endMs = client.context.now() + SPACE_WAIT_MS_MAX;
     // Stop waiting if the disk rejects writes. The append reports that error.
-    for (; this.lacksSpace(bytes) && sequencer.rejectReason() === 0; yield* pause(POLL_MS)) {
-      if (!compaction.isOn) return false;
-      const [trimMark, start] = [sequencer.trimMark(), this.#garbage.start];
+    for (; sequencer.rejectReason() === 0; yield* pause(POLL_MS)) {
+      if (!this.lacksSpace(bytes, growth) && (yield* claim())) return true;
+      const [tail, trimMark, start] = [client.tail(), sequencer.trimMark(), this.#garbage.start];
       const wasWriting = compaction.isWriting;
-      yield* compaction.runForSpace();
-      // Read this BEFORE the space, which may be reclaimed at any moment.
-      const isReclaiming = client.space.isReclaiming();
-      if (!this.lacksSpace(bytes)) return true;
+      this.waitingBytes = fileSpace.bytesFor(needed);
+      if (compaction.isOn) yield* compaction.runForSpace();
+      else if (!fileSpace.isOn || this.#exceedsLimit(bytes, 1)) return false;
+      // Read this BEFORE the space, which may be freed at any moment.
+      const isFreeing = space.isReclaiming() || fileSpace.claimedBytes() > 0;
+      if (!this.lacksSpace(bytes, growth) && (yield* claim())) return true;
       // There is no timeout as long as some thread is making progress. A checkpoint that another thread has
       // finished during this round counts, because the trim that follows it may still be missing.
       const hasMoved = sequencer.trimMark() !== trimMark || this.#garbage.start !== start;
       if (hasMoved || wasWriting || compaction.isWriting || compaction.isRunning) {
-        endMs = client.context.now() + WAIT_MS_MAX;
+        endMs = client.context.now() + SPACE_WAIT_MS_MAX;
         continue;
       }
-      if (!this.#exceeds(bytes, OVERSHOOT)) return true;
       const hold = lowestHold();
-      const isHeld = client.space.used(hold) >= this.#garbage.bytesMin();
+      const isHeld = compaction.isOn && space.used(hold) >= this.#garbage.bytesMin();
       // Do not wait for this thread's own hold: the change may be the commit that releases it.
-      if (isHeld && holds.lowest === hold) return bytes <= client.space.free();
-      // If neither a hold nor the disk is the cause, force one more checkpoint. The last one may have
-      // replaced nothing, because of a change that was appended while it was written (replaced-range.ts).
-      if (!isHeld && !client.space.isBoundByDisk() && this.#forcedAt !== client.tail()) {
+      const isOwnHold = isHeld && holds.lowest === hold;
+      const fits = fileSpace.isOn || bytes + (isOwnHold ? 0 : this.reservedBytes()) <= space.free();
+      if (fits && (isOwnHold || !this.#exceedsLimit(bytes, OVERSHOOT)) && (yield* claim()))
+        return true;
+      const mayImprove = isFreeing || (isHeld && !isOwnHold && hold !== this.#stuckHold);
+      if (!isHeld && this.#mayForceCheckpoint(bytes, isFreeing)) {
         yield* compaction.runForSpace(true);
         if (!compaction.isWriting) this.#forcedAt = client.tail();
-        continue;
+      } else if (
+        !(mayImprove || (fileSpace.isOn && !isHeld && client.tail() !== tail)) ||
+        client.context.now() >= endMs
+      ) {
+        if (!isOwnHold) this.#stuckHold = hold;
+        return false;
       }
-      const mayImprove = isReclaiming || (isHeld && hold !== this.#stuckHold);
-      if (mayImprove && client.context.now() < endMs) continue;
-      this.#stuckHold = hold;
-      return false;
     }
     return true;
+  }
+
+  /**
+   * Whether to write a checkpoint that is not due. The last one may have replaced nothing, because of a
+   * change that was appended while it was written (replaced-range.ts).
+   */
+  #mayForceCheckpoint(bytes: number, isFreeing: boolean): boolean {
+    const { client } = this.#context;
+    const { space } = client;
+    if (!this.#compaction.isOn || this.#forcedAt === client.tail()) return false;
+    if (!this.#isDiskTheCause(bytes)) return true;
+    // Deletions must get their checkpoint before they have used up the reserve.
+    const cost = this.#garbage.costMax();
+    return !isFreeing && cost <= space.free() && space.used() - cost >= space.reserveBytes / 2;
   }
 
   /** Returns the error for a change of `bytes` for which makeSpace() has found no space. */
@@ -98,7 +192,7 @@ export class Backpressure {
     const used = space.used();
     const max = Math.min(space.limit, used + space.free() - this.reservedBytes());
     const sizes = describeSizes(bytes, used, max);
-    if (space.isBoundByDisk()) {
+    if (this.#isDiskTheCause(bytes)) {
       const text = `the disk is too full for the change and the next checkpoint: ${sizes}`;
       return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
     }
@@ -109,20 +203,54 @@ export class Backpressure {
     return new TangoError('ERR_LOG_FULL', `${text}; ${remedy}, or ${space.adviceOnLimit()}`);
   }
 
-  /** Like lacksSpace(), with the log's limit multiplied by `overshoot`. */
-  #exceeds(bytes: number, overshoot: number): boolean {
+  /**
+   * Returns the space that compaction keeps free for the next checkpoint and for deletions. An interrupted
+   * checkpoint occupies a store until a later one is complete, so a store keeps space for both if it can.
+   */
+  reservedBytes(): number {
+    const { space, fileSpace } = this.#context.client;
+    const cost = this.publishCheckpointBytes();
+    const canSpare = fileSpace.isOn && this.#compaction.isOn;
+    const spare = canSpare ? space.total() - space.reserveBytes - CHECKPOINTS_MIN * cost : 0;
+    return cost + Math.max(0, Math.min(cost, spare)) + space.reserveBytes;
+  }
+
+  /**
+   * Estimates the size of the next checkpoint for all threads, and returns it. Without compaction, only the
+   * application's checkpoints measure the data.
+   */
+  publishCheckpointBytes(): number {
+    const { fileSpace, memory } = this.#context.client;
+    const { isOn } = this.#compaction;
+    if (!fileSpace.isOn) return isOn ? this.#garbage.costMax() : 0;
+    const bytes = isOn ? this.#garbage.costMax() : this.#garbage.cost();
+    memory.fileUsage.setCheckpointBytes(bytes);
+    return bytes;
+  }
+
+  *#claim(bytes: number, use: SpaceUse): Procedure<boolean> {
+    const isClaimed = yield* this.#context.client.fileSpace.claim(bytes, use);
+    if (isClaimed) this.#claimed += bytes;
+    return isClaimed;
+  }
+
+  /** In a store, a change also needs the space by which it enlarges the next checkpoint. */
+  #withGrowth(bytes: number, growth: number): number {
+    return this.#context.client.fileSpace.isOn && this.#compaction.isOn ? bytes + growth : bytes;
+  }
+
+  #isDiskTheCause(bytes: number): boolean {
+    const { space, fileSpace } = this.#context.client;
+    return space.isBoundByDisk() || (fileSpace.isOn && !this.#exceedsLimit(bytes, 1));
+  }
+
+  /** Whether `bytes` would exceed `overshoot` times the log's limit, or the units are short of slots. */
+  #exceedsLimit(bytes: number, overshoot: number): boolean {
     const { space, memory } = this.#context.client;
     const positions = memory.sequencer.tail() - memory.sequencer.trimMark();
     return (
       space.used() + bytes > overshoot * space.limit ||
-      positions > POSITIONS_SHARE_MAX * space.positionsMax ||
-      bytes + this.reservedBytes() > space.free()
+      positions > POSITIONS_SHARE_MAX * space.positionsMax
     );
-  }
-
-  /** Returns the space that has to stay free for the next checkpoint and for deletions. */
-  reservedBytes(): number {
-    const { space } = this.#context.client;
-    return this.#compaction.isOn ? this.#garbage.costMax() + space.reserveBytes : 0;
   }
 }

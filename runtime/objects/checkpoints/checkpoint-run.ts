@@ -215,15 +215,14 @@ export class CheckpointRun {
 
   /** Throws if the states do not fit. Appending some of them would use space that the next attempt needs. */
   *#checkSpace(needed: number): Procedure<void> {
-    const { memory } = this.#context.client;
-    const free = yield* this.#tools.appender.allocate(needed);
-    if (needed <= free) return;
-    const [code, place] = memory.sizes.hasWindow
-      ? (['ERR_DISK_FULL', 'disk'] as const)
-      : (['ERR_LOG_FULL', 'log'] as const);
+    const { space, fileSpace } = this.#context.client;
+    if (yield* this.#tools.appender.tryAllocate(needed)) return;
+    if (fileSpace.isOn)
+      throw fileSpace.error('a checkpoint', needed, 'checkpoint', 'delete something');
+    const sizes = `needed=${needed}, free=${Math.floor(space.free())}`;
     throw new TangoError(
-      code,
-      `the ${place} has no space for a checkpoint: needed=${needed}, free=${free}; delete something`,
+      'ERR_LOG_FULL',
+      `the log has no space for a checkpoint: ${sizes}; delete something`,
     );
   }
 }

@@ -22,6 +22,7 @@ import {
   type ObjectId,
   type ObjectRecord,
 } from '../records/record.ts';
+import type { ChangeUse, SpaceNeeds } from './backpressure.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { Compaction } from './compaction.ts';
 import { expireDue } from './due-entries.ts';
@@ -38,11 +39,6 @@ const STALE_SHARE = 1 / 8;
 /** Optional measurements use at most this share of the thread's time. */
 const MEASURING_SHARE = 1 / 10;
 const RETRY_MS = 10;
-/**
- * On a full disk, this share of the space reserved for deletions is saved for a clear() or a drop, and for
- * the checkpoint after it.
- */
-const BULK_REMOVAL_SHARE = 1 / 8;
 
 interface QuotaContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
@@ -60,6 +56,10 @@ interface Candidate {
 /** Returns the maximum size of the data of all objects, in bytes. */
 export function dataBytesMax({ space }: LogClient): number {
   return Math.floor(DATA_SHARE * space.capacity());
+}
+
+function useOf({ bytes, hasBulkRemoval }: Growth): ChangeUse {
+  return bytes >= 0 ? 'change' : hasBulkRemoval ? 'bulkRemoval' : 'deletion';
 }
 
 export class DataQuota {
@@ -92,10 +92,26 @@ export class DataQuota {
     if (!this.isNear(0)) this.#context.client.memory.usage.track(OBJECT_BYTES, 0);
   }
 
+  /** Accepts an entry of `bytes` if that needs neither rejectionsOf() nor a larger file. */
+  tryAccept(bytes: number): boolean {
+    return !this.isNear(bytes) && this.#context.compaction.backpressure.tryClaim(bytes);
+  }
+
+  /** Call after tryAccept() or rejectionsOf(), once the entry is in the log or has failed. */
+  release(): void {
+    this.#context.compaction.backpressure.release();
+  }
+
   /** Waits until the log has space for the changes of one entry. Returns each rejected change's error. */
   *rejectionsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
     const { client, compaction } = this.#context;
     yield* compaction.catchUp();
+    const allBytes = changes.reduce((sum, { bytes }) => sum + bytes, BATCH_HEADER_BYTES);
+    // Allocate FIRST, because a quota that this reveals lowers the data limit.
+    const failure =
+      allBytes <= dataBytesMax(client) && (yield* compaction.backpressure.allocate(allBytes));
+    if (failure) return new Map(changes.map((change) => [change, failure]));
+    if (client.fileSpace.isOn && this.tryAccept(allBytes)) return new Map();
     let growths = yield* this.#growthsOf(changes);
     // Estimate again, because the views may have changed during the expiry or the measurement.
     if (compaction.isOn && (yield* this.#tryImproveEstimate(growths)))
@@ -103,28 +119,26 @@ export class DataQuota {
     const rejections = new Map<C, TangoError>();
     const max = compaction.isOn ? dataBytesMax(client) : Number.POSITIVE_INFINITY;
     let used = client.memory.usage.data().bytes;
-    let [allowedBytes, error] = [0, undefined as TangoError | undefined];
+    let error: TangoError | undefined;
+    const needs: SpaceNeeds = { change: 0, deletion: 0, bulkRemoval: 0, growth: 0 };
     for (const [i, change] of changes.entries()) {
       const { bytes } = growths[i];
       if (bytes > 0 && used + bytes > max)
         rejections.set(change, (error ??= this.#quotaError(bytes, used, max)));
       else {
         used = Math.max(0, used + bytes);
-        allowedBytes += change.bytes;
+        needs[useOf(growths[i])] += change.bytes;
+        needs.growth += Math.max(0, Math.ceil(bytes));
       }
     }
-    if (allowedBytes === 0) return rejections;
-    const spaceError = (yield* compaction.backpressure.makeSpace(allowedBytes))
-      ? undefined
-      : compaction.backpressure.spaceError(allowedBytes);
-    const reserveError = spaceError && this.#reserveError(allowedBytes);
+    if (rejections.size === changes.length) return rejections;
+    const spaceErrors = yield* compaction.backpressure.errorsFor(needs);
     let entryBytes = client.space.footprint(BATCH_HEADER_BYTES, 1);
     for (const [i, change] of changes.entries()) {
       // The outbox does not append the commits that are linked to a rejected commit.
       if (isLinked(change.record) && rejections.has(changes[i - 1])) break;
       if (rejections.has(change)) continue;
-      const rejection =
-        growths[i].bytes >= 0 ? spaceError : !growths[i].hasBulkRemoval && reserveError;
+      const rejection = spaceErrors[useOf(growths[i])];
       if (rejection) {
         rejections.set(change, rejection);
         continue;
@@ -220,15 +234,6 @@ export class DataQuota {
     }
     const text = `the objects have reached their limit: ${sizes} ${space.describeLimit()}`;
     return dataLimitError(`${text}; delete something, or ${space.adviceOnLimit()}`);
-  }
-
-  /** Returns an error if the disk is so full that deletions of `bytes` exceed the space reserved for them. */
-  #reserveError(bytes: number): TangoError | undefined {
-    const { space } = this.#context.client;
-    const free = Math.max(0, Math.floor(space.free() - BULK_REMOVAL_SHARE * space.reserveBytes));
-    if (!space.isBoundByDisk() || bytes <= free) return undefined;
-    const text = `the disk is too full even for a deletion: needed=${bytes}, free=${free}`;
-    return new TangoError('ERR_DISK_FULL', `${text}; clear or drop an object, or free disk space`);
   }
 
   #warn(used: number, max: number): void {

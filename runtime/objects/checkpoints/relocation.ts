@@ -123,7 +123,7 @@ export class Relocation {
   *#tryAppend(object: ObjectId, batch: readonly Update[], bytes: number): Procedure<boolean> {
     const needed = this.#appender.footprintOf([bytes]);
     // Check for each entry, because other threads append meanwhile.
-    if (needed + this.#stateBytes > this.#client.space.free()) return false;
+    if (!(yield* this.#appender.tryAllocate(needed + this.#stateBytes))) return false;
     this.#relocated += needed;
     if (batch.length === 1) yield* this.#appender.record(batch[0], [streamOf(object)]);
     else yield* this.#appender.append(batch, [streamOf(object)]);

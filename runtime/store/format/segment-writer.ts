@@ -102,13 +102,19 @@ export class SegmentWriter {
    * changes.
    */
   freeBytes(growthBytes: number): number {
-    const { segmentBytes, entryBytesMax } = this.shape;
     const { count, usedCount } = this.segments;
-    const whole = count + Math.floor(growthBytes / segmentBytes) - usedCount - 1;
-    // An entry does not span segments, so the end of a segment may stay unused.
-    const unusedEnd = Math.min(entryBytesMax, PART_SHARE * segmentBytes);
-    const bytes = this.left + Math.max(0, whole) * (segmentBytes - unusedEnd);
-    return Math.floor((1 - HEADERS_SHARE) * bytes);
+    const whole = count + Math.floor(growthBytes / this.segmentBytes) - usedCount - 1;
+    return Math.floor(
+      (1 - HEADERS_SHARE) * this.left + Math.max(0, whole) * this.usableSegmentBytes,
+    );
+  }
+
+  /** The bytes of entries that a free segment holds. Its end may stay unused: no entry spans segments. */
+  get usableSegmentBytes(): number {
+    const { segmentBytes, entryBytesMax } = this.shape;
+    return (
+      (1 - HEADERS_SHARE) * (segmentBytes - Math.min(entryBytesMax, PART_SHARE * segmentBytes))
+    );
   }
 
   /**

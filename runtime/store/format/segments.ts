@@ -12,6 +12,7 @@
  */
 import { assert } from '../../../shared-memory/assert.ts';
 import {
+  bytesBeforeZeros,
   isFailedSync,
   isFull,
   type OpenFile,
@@ -73,6 +74,15 @@ export class Segments {
   /** The highest index in use, or -1 if no segment is in use. */
   get highest(): number {
     return this.#used.reduce((highest, { index }) => Math.max(highest, index), -1);
+  }
+
+  /** Returns the number of segments, without the segments at the end of the file that were never begun. */
+  begunCount(): number {
+    const isBlank = (index: number): boolean =>
+      bytesBeforeZeros(this.#file, segmentOffset(index, this.#bytes), BATCH_HEADER_BYTES) === 0;
+    let count = this.#count;
+    while (count > 0 && isBlank(count - 1)) count--;
+    return count;
   }
 
   /** Whether trimmedTo() would free a segment. */

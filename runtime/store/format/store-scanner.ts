@@ -34,6 +34,7 @@ import {
 import { EMPTY, type StoreEnd } from './segment-writer.ts';
 import { SEGMENTS_MIN, type Segment, segmentOffset, segmentsIn } from './segments.ts';
 import { damagedError, type StoreShape } from './store-shape.ts';
+import { withoutUnusedEnds } from './unused-ends.ts';
 
 /** The result of recovery: what the file contains, and where the next batch is written. */
 export interface StoreContents {
@@ -67,6 +68,12 @@ export interface StoreVisitor extends RecordVisitor {
    */
   begin(trimMark: number): void;
 }
+
+/**
+ * A writer begins the lowest free segment, so no batch follows this many segments of zeros. The rest is the
+ * space for the next checkpoint, and the time to open a store must not depend on it (memory.md#cachebytes).
+ */
+const BLANK_SEGMENTS_MAX = 4;
 
 interface LastBatch {
   readonly batch: FoundBatch;
@@ -135,7 +142,8 @@ export class StoreScanner {
       last.batch,
       this.#fileOffsetOf(last.segment, last.at),
     );
-    return { ...contents, end: { ...end, copies: copiesIn(all) }, cutBytes };
+    const recordBytes = withoutUnusedEnds(this.#file, this.#shape, segments, contents.recordBytes);
+    return { ...contents, recordBytes, end: { ...end, copies: copiesIn(all) }, cutBytes };
   }
 
   #deliver(segments: readonly StartedSegment[], trimMark: number, visitor: StoreVisitor): void {
@@ -173,9 +181,11 @@ export class StoreScanner {
   #cutAfter(last: LastBatch | undefined, count: number, begun: readonly StartedSegment[]): number {
     let cut = last === undefined ? 0 : this.#tornAt(last.at + last.batch.bytes, last);
     const known = new Set(begun.map(({ index }) => index));
-    for (let index = 0; index < count; index++) {
+    const highest = begun.reduce((max, { index }) => Math.max(max, index), -1);
+    for (let index = 0, blanks = 0; index < count && blanks < BLANK_SEGMENTS_MAX; index++) {
       if (known.has(index)) continue;
       this.#load(index);
+      blanks = index > highest && this.#zerosAt === 0 ? blanks + 1 : 0;
       cut ||= this.#tornAt(0, last);
     }
     return cut;

@@ -16,6 +16,7 @@ import {
   fileCheck,
 } from '../files/disk-folder.ts';
 import { isFailedSync, STORE_NAME, type StoreFolder } from '../files/file-system.ts';
+import { BATCH_HEADER_BYTES } from '../format/batch.ts';
 import { SegmentWriter, StoreReplaced } from '../format/segment-writer.ts';
 import { openStore, type StoreFile } from '../format/store-file.ts';
 import { LogBatches } from '../log-batches.ts';
@@ -95,15 +96,10 @@ export class CallerStep implements InlineSync {
       client.exit();
     }
     if (batches.batch.positions === 0 || batches.batch.bytes > writer.left) return;
-    const { usage } = client.memory;
-    const { bytes } = batches.batch;
-    // The file has free space in reserve for deletions on a full disk. Leave a batch that would cut into this
-    // reserve to the journal, which grows the file afterwards.
-    const beforeReserve = writer.left - client.space.reserveBytes;
-    if (beforeReserve >= 0 && bytes > beforeReserve) return;
     step.write();
-    // This is an estimate. Only the journal knows the free segments, and its next step corrects the value.
-    usage.setDiskFree(usage.diskFree() - bytes);
+    // The appending threads have counted the entries, but not the batch's header.
+    const { fileUsage } = client.memory;
+    fileUsage.setAllocatedEnd(fileUsage.allocatedEnd() - BATCH_HEADER_BYTES);
     step.announce();
     step.handOver();
     step.markDurable();

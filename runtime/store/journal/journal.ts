@@ -40,7 +40,7 @@ import { SegmentWriter, StoreReplaced } from '../format/segment-writer.ts';
 import { openStore, type StoreFile } from '../format/store-file.ts';
 import { StoreScanner } from '../format/store-scanner.ts';
 import { LogBatches } from '../log-batches.ts';
-import { isWorthShrinking } from '../shrinking.ts';
+import { isWorthShrinkingAtClose, releaseEnd } from '../shrinking.ts';
 import { evict } from '../window.ts';
 import type { StoreLocation } from './caller-step.ts';
 import { JournalStep } from './journal-step.ts';
@@ -228,8 +228,10 @@ export class Journal implements Actor {
     batches.collect(writer, writer.mark);
     steps.write(isClosed);
     try {
-      this.#ensureReserve(steps);
-      if (isWorthShrinking(writer.segments)) while (!steps.shrink(isClosed));
+      this.#allocate(steps);
+      if (isWorthShrinkingAtClose(writer.segments)) while (!steps.shrink(0, isClosed));
+      const { reserveBytes } = this.#client.space;
+      steps.rearrange((_, calls) => releaseEnd(writer, calls, reserveBytes), isClosed);
     } catch {
       // Shrinking is optional. The file already holds the whole log.
     }
@@ -325,8 +327,7 @@ export class Journal implements Actor {
   #serve(steps: JournalStep): boolean {
     const { sequencer, writeLock } = this.#client.memory;
     const wantedBytes = this.#wantedBytes();
-    const hasGrown = wantedBytes > 0 && this.#ensureReserve(steps, wantedBytes);
-    this.#upkeep.growForBacklog(steps.writer);
+    const hasGrown = wantedBytes > 0 && this.#allocate(steps, wantedBytes);
     const hasWritten = this.#writeNext(steps, false);
     // Publish BEFORE waking or answering threads, which use the value to decide whether changes fit.
     this.#publishFreeSpace(steps);
@@ -334,7 +335,7 @@ export class Journal implements Actor {
     this.#seenMark = steps.writer.mark;
     sequencer.setRejectReason(0);
     this.#answer(SlotOutcome.OK, hasGrown);
-    if (hasWritten || this.#upkeep.isAtQuota) this.#ensureReserve(steps);
+    if (hasWritten || this.#upkeep.isAtQuota) this.#allocate(steps);
     steps.markDurable();
     const rearranges =
       this.#vacuum.hasRequests || (!hasGrown && this.#upkeep.isShrinkDue(steps.writer));
@@ -358,15 +359,9 @@ export class Journal implements Actor {
     return bytes;
   }
 
-  /**
-   * Grows the file if it lacks `extraBytes` besides the reserve, which lets deletions succeed on a full disk
-   * (docs/operations/durability.md#a-full-disk). Adds at most one segment, and returns whether it did.
-   */
-  #ensureReserve(steps: JournalStep, extraBytes = 0): boolean {
-    const hasGrown = this.#upkeep.tryGrow(
-      steps.writer,
-      this.#client.space.reserveBytes + extraBytes,
-    );
+  /** Adds one segment if fewer than `bytes` are free, and returns whether it did. */
+  #allocate(steps: JournalStep, bytes = this.#client.space.reserveBytes): boolean {
+    const hasGrown = this.#upkeep.tryGrow(steps.writer, bytes);
     this.#publishFreeSpace(steps);
     return hasGrown;
   }
@@ -384,11 +379,14 @@ export class Journal implements Actor {
    */
   #tryRearrange(steps: JournalStep): boolean {
     const { context } = this.#client;
+    const kept = this.#upkeep.keptSegments(steps.writer);
     try {
       if (this.#vacuum.hasRequests)
         steps.rearrange((writer, calls) => this.#vacuum.step(context, writer, calls));
-      else this.#upkeep.shrink(() => (steps.shrink() ? steps.writer.segments : undefined));
+      else this.#upkeep.shrink(() => (steps.shrink(kept) ? steps.writer.segments : undefined));
       this.#publishFreeSpace(steps);
+      // The fast paths must not rely on the space that the file has lost.
+      this.#client.memory.threads.notice();
       steps.announce();
       return true;
     } catch (error) {

@@ -10,6 +10,7 @@ import { JOURNAL_ENDED } from '../../../actors/sequencer.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { Deadline, RepairBackoff } from '../../log/deadline.ts';
 import { diskError } from '../../log/disk-error.ts';
+import type { TimeLimit } from '../../log/file-space.ts';
 import { RESERVED_MS_MAX } from '../../log/log-access.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { Procedure } from '../../log/procedure.ts';
@@ -115,7 +116,7 @@ export class FileLock {
   }
 
   /** Waits for the lock, and calls `action` with it. Throws ERR_TIMEOUT, or like tryLock(). */
-  *withLock<T>(action: () => T, deadline = new Deadline(this.#client)): Procedure<T> {
+  *withLock<T>(action: () => T, deadline: TimeLimit = new Deadline(this.#client)): Procedure<T> {
     for (const backoff = new RepairBackoff(this.#client); !this.tryLock(); yield* backoff.pause()) {
       this.#file.trySync();
       this.#checkTimeout(deadline);
@@ -188,7 +189,7 @@ export class FileLock {
    * of calls fails together. A read waits for its thread's earlier changes. So while a read is waiting, they
    * fail after only FROZEN_MS if any process is frozen, which is then assumed to hold the lock.
    */
-  #checkTimeout(deadline: Deadline): void {
+  #checkTimeout(deadline: TimeLimit): void {
     const waitedMs = this.#waitedMs();
     if (deadline.passed || waitedMs >= this.#client.times.operationMs)
       throw blockedError(this.#access.processes());

@@ -32,7 +32,6 @@ import { type SegmentWriter, StoreReplaced } from '../format/segment-writer.ts';
 import { evict } from '../window.ts';
 import type { PageLock } from './page-lock.ts';
 import { SharedFileClient } from './shared-file-client.ts';
-import { bytesAhead } from './space-ahead.ts';
 import { openStoreAccess, type SharedStoreLocation, type StoreAccess } from './store-access.ts';
 
 /** Negative, to distinguish it from the log client's timers. */
@@ -337,7 +336,7 @@ class StoreSpace {
       this.#measured = { number: cursor.last.number, ms: nowMs };
       this.#upkeep.publish(this.#grow(writer), reclaimedTo);
     }
-    if (this.#upkeep.isShrinkDue(writer)) this.#shrink();
+    if (this.#upkeep.isShrinkDue(writer)) this.#shrink(this.#upkeep.keptSegments(writer));
   }
 
   /** Call before the segments are rearranged. */
@@ -363,24 +362,25 @@ class StoreSpace {
   }
 
   /**
-   * Keeps a quarter of a segment more free than the writers need, and at least half a segment, the reserve
-   * for deletions and the largest entry.
+   * Keeps the reserve allocated. While this process delays a trim, it also finds out whether the writers have
+   * met a quota, at which its pins have to give way (PendingTrims).
    */
   #grow(writer: SegmentWriter): SegmentWriter {
-    const { segmentBytes, entryBytesMax } = this.#access.store.shape;
-    const ahead = Math.max(bytesAhead(this.#client, writer) + segmentBytes / 4, segmentBytes / 2);
-    const wanted = Math.max(ahead, this.#client.space.reserveBytes, entryBytesMax);
+    const { segmentBytes } = writer;
+    const { memory, space, fileSpace } = this.#client;
+    const delaysTrim = memory.sequencer.trimMark() < this.#file.cursor.last.trimMark;
+    const wanted = delaysTrim ? fileSpace.nearlyFullBytes() : space.reserveBytes;
     const grow = (): void => this.#access.growTo(writer.bytes + segmentBytes);
     if (!this.#upkeep.tryGrow(writer, wanted, grow)) return writer;
     this.#listed = undefined;
     return this.#segments() ?? writer;
   }
 
-  #shrink(): void {
+  #shrink(kept: number): void {
     const { writer } = this.#file;
     const step = () => {
       this.forgetSegments();
-      return writer.shrink() ? writer.listSegments().segments : undefined;
+      return writer.shrink(kept) ? writer.listSegments().segments : undefined;
     };
     for (let steps = 0; steps < SHRINK_STEPS_MAX && this.#upkeep.isShrinking; steps++)
       this.#file.tryWithLock(() => this.#upkeep.shrink(step), true);

@@ -16,11 +16,17 @@ import { checkOverwrites } from '../begin-appends.ts';
 import { isFailedSync, isFull, STORE_NAME } from '../files/file-system.ts';
 import { Absent } from '../format/batch.ts';
 import { BatchCursor, NO_VISITOR } from '../format/batch-cursor.ts';
-import { copiesIn, segmentsFrom, withoutOriginals } from '../format/segment-list.ts';
+import {
+  copiesIn,
+  type StartedSegment,
+  segmentsFrom,
+  withoutOriginals,
+} from '../format/segment-list.ts';
 import { segmentOffset } from '../format/segments.ts';
 import type { StoreFile } from '../format/store-file.ts';
 import { contentsOf, rewriteUnsynced, type StoreContents } from '../format/store-scanner.ts';
 import { damagedError, FORMAT, readHeader, upgradeFormat } from '../format/store-shape.ts';
+import { withoutUnusedEnds } from '../format/unused-ends.ts';
 import { PROCESS_MAX } from '../locks/process-roster.ts';
 import type { PageLock } from './page-lock.ts';
 import type { WriteAccess } from './store-access.ts';
@@ -113,12 +119,19 @@ export class StoreMember {
    * granted position has been lost, so none has to become junk.
    */
   contents(): StoreContents {
+    const { file, shape } = this.#parts.store;
+    const { contents, used } = this.#describe();
+    const recordBytes = withoutUnusedEnds(file, shape, used, contents.recordBytes);
+    return { ...contents, recordBytes, window: 0 };
+  }
+
+  #describe(): { contents: StoreContents; used: StartedSegment[] } {
     const { segments, last, offset, segmentIndex: index } = this.cursor;
     const started = withoutOriginals(segments.read()).filter(({ number }) => number <= last.number);
     // If everything up to the cursor is trimmed, other processes may have reused even the cursor's segment.
-    const own = { index, first: last.first, number: last.number };
+    const own = { index, first: last.first, number: last.number, batch: last, displacement: 0 };
     const used = started.length > 0 ? segmentsFrom(started, last.trimMark) : [own];
-    return { ...contentsOf(this.#parts.store.shape, used, last, offset), window: 0 };
+    return { contents: contentsOf(this.#parts.store.shape, used, last, offset), used };
   }
 
   /** Lets this process's threads read and write the store. Call it AFTER joining. */
@@ -168,7 +181,7 @@ export class StoreMember {
   #rewriteUnsynced(): void {
     const { file, shape } = this.#parts.store;
     const copies = copiesIn(this.cursor.segments.read());
-    rewriteUnsynced(file, shape, { ...this.contents().end, copies });
+    rewriteUnsynced(file, shape, { ...this.#describe().contents.end, copies });
   }
 
   /** Writes the joining batch. Unless the store `isRecovered`, it also does the work of beginAppends(). */

@@ -19,6 +19,7 @@ import { JournalStat } from '../../../shared-memory/journal-stats.ts';
 import type { SharedFile } from '../../../shared-memory/shared-file.ts';
 import type { StoreProgress } from '../../../shared-memory/store-progress.ts';
 import { WAKE_ON_LOG } from '../../../shared-memory/view-table.ts';
+import { reserveBytesOf } from '../../log/log-space.ts';
 import type { FileCheck } from '../files/disk-folder.ts';
 import { isFailedSync, writeFully } from '../files/file-system.ts';
 import { BATCH_HEADER_BYTES, END_MARK_BYTES, UNSYNCED_MAX } from '../format/batch.ts';
@@ -35,7 +36,7 @@ import {
 import { segmentOffset, segmentsIn } from '../format/segments.ts';
 import type { StoreFile } from '../format/store-file.ts';
 import { contentsOf } from '../format/store-scanner.ts';
-import { type FileStep, shrinkStep } from '../shrinking.ts';
+import { countAtClose, type FileStep, releaseEnd, shrinkStep } from '../shrinking.ts';
 
 /**
  * The grant window of a shared store. It counts batches as well as positions, because a batch has at most one
@@ -125,6 +126,7 @@ export class StoreWriter {
   writeClosed(): void {
     const { cursor, memory } = this.#parts;
     if (cursor.mark < memory.sequencer.tail()) throw new StoreReplaced();
+    this.#releaseEnd();
     this.sync();
     this.writeEmpty({ window: 0, hasNoTrims: cursor.last.hasNoTrims === true });
     this.sync();
@@ -172,8 +174,20 @@ export class StoreWriter {
   }
 
   /** Runs one step of shrinking the file, and returns true if it was the last. Throws like write(). */
-  shrink(): boolean {
-    return this.rearrange(shrinkStep) === true;
+  shrink(kept = 0): boolean {
+    return this.rearrange((writer, calls) => shrinkStep(writer, calls, undefined, kept)) === true;
+  }
+
+  /** Removes the free segments from the end of the file. Throws like write(). */
+  #releaseEnd(): void {
+    const reserveBytes = reserveBytesOf(this.#parts.memory.sizes);
+    const listed = this.listSegments();
+    if (countAtClose(listed, reserveBytes) === listed.segments.count) return;
+    const step: FileStep<true> = (writer, calls) => {
+      releaseEnd(writer, calls, reserveBytes);
+      return true;
+    };
+    if (this.rearrange(step) === undefined) this.rearrange(step);
   }
 
   /**

@@ -1,46 +1,20 @@
 /** Tests stores under a quota, which statfs() does not show, and on a disk that rejects even overwrites. */
 
-import { execFileSync, spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
-import { extname, join } from 'node:path';
+import { spawnSync } from 'node:child_process';
+import { extname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
+import { canPreload, WriteShim } from './write-shim.ts';
 
 const quota = withCaseFilter(suite('disk quota'));
-const root = temporaryDirectory();
-const library = join(root, 'quota.so');
-const canPreload = process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0;
 const test = canPreload ? inLongRun(quota) : quota.skip;
 
 /** Makes writes to a file named `log` fail beyond the offset that is the size of the file `quota`. */
-const LIBRARY = `#define _GNU_SOURCE
-  #include <errno.h>
-  #include <stdio.h>
-  #include <string.h>
-  #include <sys/stat.h>
-  #include <sys/syscall.h>
-  #include <unistd.h>
-  static int exceeds(int fd, long at, size_t count) {
-    if (count <= 8 && at < 0) return 0;
-    char link[32], path[4096] = "";
-    struct stat limit, file;
-    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    long length = readlink(link, path, sizeof path - 1);
-    if (length < 4 || strcmp(path + length - 4, "/log") || stat("quota", &limit)) return 0;
-    fstat(fd, &file);
-    if ((at < 0 ? file.st_size : at) + count <= limit.st_size) return 0;
-    errno = EDQUOT;
-    return 1;
-  }
-  ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) {
-    return exceeds(fd, at, count) ? -1 : syscall(SYS_pwrite64, fd, bytes, count, at);
-  }
-  ssize_t write(int fd, const void *bytes, size_t count) {
-    return exceeds(fd, -1, count) ? -1 : syscall(SYS_write, fd, bytes, count);
-  }`;
+const shim = new WriteShim(`struct stat limit;
+  return !strcmp(strrchr(path, '/'), "/log") && !stat("quota", &limit) && end > limit.st_size;`);
 
 const PRELUDE = `import fs from 'node:fs';
   import { setTimeout } from 'node:timers/promises';
@@ -59,23 +33,18 @@ const PRELUDE = `import fs from 'node:fs';
   const value = 'x'.repeat(50_000);
   const burst = (count, call) => Promise.all(Array.from({ length: count }, (_, i) => call(i)));`;
 
-quota.before(() => {
-  if (!canPreload) return;
-  writeFileSync(join(root, 'quota.c'), LIBRARY);
-  execFileSync('cc', ['-shared', '-fPIC', '-o', library, join(root, 'quota.c')]);
-});
-
 /** Runs a program in the directory `cwd`, and returns the lines of its output. */
 function run(program: string, options: object, cwd = temporaryDirectory()): string[] {
   const { href } = new URL(`../../../index${extname(import.meta.url)}`, import.meta.url);
   const args = ['--input-type=module', '-e', PRELUDE + program, href, JSON.stringify(options)];
-  const env = { ...process.env, LD_PRELOAD: library, UV_USE_IO_URING: '0' };
+  const env = { ...process.env, ...shim.environment() };
   const result = spawnSync(process.execPath, args, {
     cwd,
     env,
     encoding: 'utf8',
     timeout: 120_000,
   });
+  shim.checkIntercepted();
   assert.is(result.status, 0, result.stdout + result.stderr);
   return result.stdout.trim().split('\n');
 }

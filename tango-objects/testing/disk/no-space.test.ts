@@ -1,6 +1,6 @@
 /** Tests stores and tools on a disk that rejects every write, or the creation of every file and folder. */
 
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -13,46 +13,25 @@ import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { Peer } from '../processes/peer.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { formatIn, setFormat } from './refused-opens.ts';
+import { canPreload, WriteShim } from './write-shim.ts';
 
 const noSpace = withCaseFilter(suite('a disk without any space'));
 const root = temporaryDirectory();
-const library = join(root, 'no-space.so');
-const canPreload = process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0;
-const test = canPreload ? inLongRun(noSpace) : noSpace.skip;
 const here = dirname(fileURLToPath(import.meta.url));
 const peers: Peer[] = [];
 
 /** Makes calls fail in every folder named `disk`, while the file `no-writes` or `no-files` exists. */
-const LIBRARY = `#define _GNU_SOURCE
-  #include <errno.h>
-  #include <fcntl.h>
-  #include <stdarg.h>
-  #include <stdio.h>
-  #include <string.h>
-  #include <sys/syscall.h>
-  #include <unistd.h>
-  static int fails(const char *path, const char *flag) {
-    if (!strstr(path, "/disk/") || access(flag, F_OK)) return 0;
+const shim = new WriteShim(
+  `return strstr(path, "/disk/") && !access("${root}/no-writes", F_OK);`,
+  `static int cannotCreate(const char *path) {
+    if (!access(path, F_OK) || !strstr(path, "/disk/") || access("${root}/no-files", F_OK)) return 0;
     errno = EDQUOT;
     return 1;
   }
-  static int cannotWrite(int fd) {
-    char link[32], path[4096] = "";
-    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    return readlink(link, path, sizeof path - 1) > 0 && fails(path, "${root}/no-writes");
-  }
-  static int cannotCreate(const char *path) {
-    return access(path, F_OK) && fails(path, "${root}/no-files");
-  }
-  ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) {
-    return cannotWrite(fd) ? -1 : syscall(SYS_pwrite64, fd, bytes, count, at);
-  }
-  ssize_t write(int fd, const void *bytes, size_t count) {
-    return count > 8 && cannotWrite(fd) ? -1 : syscall(SYS_write, fd, bytes, count);
-  }
   int ftruncate64(int fd, off64_t size) {
-    return cannotWrite(fd) ? -1 : syscall(SYS_ftruncate, fd, size);
+    return fails(fd, size, 0) ? -1 : syscall(SYS_ftruncate, fd, size);
   }
+  int ftruncate(int fd, off_t size) __attribute__((alias("ftruncate64")));
   int mkdir(const char *path, mode_t mode) {
     return cannotCreate(path) ? -1 : syscall(SYS_mkdirat, AT_FDCWD, path, mode);
   }
@@ -61,14 +40,18 @@ const LIBRARY = `#define _GNU_SOURCE
     va_start(rest, flags);
     if ((flags & O_CREAT) && cannotCreate(path)) return -1;
     return syscall(SYS_openat, AT_FDCWD, path, flags, va_arg(rest, int));
-  }`;
+  }
+  int open(const char *path, int flags, ...) __attribute__((alias("open64")));`,
+);
 
-noSpace.before(() => {
-  if (!canPreload) return;
-  writeFileSync(join(root, 'no-space.c'), LIBRARY);
-  execFileSync('cc', ['-shared', '-fPIC', '-o', library, join(root, 'no-space.c')]);
-  Object.assign(process.env, { LD_PRELOAD: library, UV_USE_IO_URING: '0' });
-});
+function test(name: string, body: () => Promise<void>): void {
+  (canPreload ? inLongRun(noSpace) : noSpace.skip)(name, async () => {
+    Object.assign(process.env, shim.environment());
+    await body();
+    shim.checkIntercepted();
+  });
+}
+
 noSpace.after.each(async () => {
   await Promise.all(peers.splice(0).map((peer) => peer.kill()));
   setLimits();

@@ -37,7 +37,7 @@ function fillTo(thread: Thread, segment: number): void {
 }
 
 function checkQuotaIsKnown({ client }: Thread): void {
-  assert.is(client.memory.usage.quotaSize(), QUOTA);
+  assert.is(client.memory.fileUsage.quotaSize(), QUOTA);
   assert.ok(client.space.free() < QUOTA);
 }
 

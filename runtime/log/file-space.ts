@@ -1,0 +1,304 @@
+/**
+ * Owns the rule for a store's disk space (protocol.md#file-space): a change is accepted only if the file has
+ * space for it and for the next checkpoint. Only allocated space counts, because a quota shows only when the
+ * file fails to grow, and other files can fill the disk at any time.
+ *
+ *   ── in use ──┬── claims ──┬── margins ──┬── next checkpoint ──┬── reserve ──┤ end of the file
+ *
+ * A thread *claims* the space of a change BEFORE it reads the claims of the others, so two threads never rely
+ * on the same bytes. While the margins are free too, the space is *ample*, and small entries need no claim.
+ * In a log without a file, the space is always ample.
+ */
+
+import type { LogMemory } from '../../actors/log-memory.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import type { Flight } from '../../shared-memory/flight.ts';
+import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import { type LogSpace, OVERSHOOT } from './log-space.ts';
+import { type Procedure, pause } from './procedure.ts';
+
+/**
+ * The share of the reserve that each use of space leaves to the uses below it. Whatever has filled the file,
+ * a bulk removal (a clear() or a drop) and the small checkpoint after it therefore still fit.
+ */
+const RESERVE_SHARES = {
+  change: 1,
+  deletion: 1 / 4,
+  checkpoint: 1 / 8,
+  bulkRemoval: 1 / 16,
+  smallCheckpoint: 0,
+} as const;
+
+export type SpaceUse = keyof typeof RESERVE_SHARES;
+
+/** The largest entry that needs no claim while the space is ample. */
+export const UNCLAIMED_BYTES_MAX = 64 * 1024;
+/**
+ * The margin for the next checkpoint is this share of its size, up to this many segments. It reveals a quota
+ * before the data exceeds its limit, and covers the changes for which #checkpointBytes() defers allocation.
+ */
+const [MARGIN_SHARE, MARGIN_SEGMENTS] = [1 / 4, 2];
+/** The first change after an open allocates up to this many bytes at once. */
+const IMMEDIATE_BYTES_MAX = 16 * 1024 * 1024;
+/** Space for the batches that opening and closing write, which no thread counts. */
+const UNCOUNTED_BYTES = 4096;
+/** SegmentWriter.freeBytes() assumes that at most this share of a segment stays unused at its end. */
+const UNUSED_END_SHARE = 1 / 4;
+/** How long a change waits for a hold or a claim to end, or for space to be reclaimed. */
+export const SPACE_WAIT_MS_MAX = 5000;
+const POLL_MS = 1;
+
+/** Limits the wait for the write lock of a shared store. Deadline implements it. */
+export interface TimeLimit {
+  readonly passed: boolean;
+}
+
+/** What FileSpace needs from LogAccess. */
+interface FileClient {
+  readonly memory: LogMemory;
+  readonly space: LogSpace;
+  readonly flight: Flight;
+  readonly context: { now(): number };
+  tail(): number;
+  allocateInFile(bytes: number, deadline?: TimeLimit): Procedure<void>;
+}
+
+export class FileSpace {
+  /** Whether the log writes to a file. */
+  readonly isOn: boolean;
+  readonly #client: FileClient;
+  #claimed = 0;
+  /** This thread's claim in shared memory, or -1 if it has none. */
+  #published = -1;
+  /** The tail at which this thread last had the free space measured exactly. */
+  #measuredAt = -1;
+  /** When claimOrWait() stops waiting. Consecutive calls share it, so that a queue waits only once. */
+  #waitEndMs: number | undefined;
+
+  constructor(client: FileClient) {
+    const { sizes, capabilities, fileUsage } = client.memory;
+    this.#client = client;
+    this.isOn = sizes.hasWindow === true && capabilities.hasDurableMark && !capabilities.isReadOnly;
+    fileUsage.removeClaim(client.flight.thread);
+  }
+
+  /** Whether this thread may append small entries without a claim, until the next notice. */
+  isAmple(): boolean {
+    if (!this.isOn) return true;
+    this.#publish();
+    // Read the claims BEFORE the space: a thread counts its entries, and THEN releases its claim.
+    return this.ampleBytes() <= this.#client.space.allocated();
+  }
+
+  /** Claims `bytes` if the space stays ample, and returns whether it has. */
+  tryClaim(bytes: number): boolean {
+    if (!this.isOn) return true;
+    return this.#tryClaimIf(bytes, () => this.ampleBytes(bytes));
+  }
+
+  /** Grows the file until the space is ample for a change of `bytes`, unless that is known not to fit. */
+  *allocate(bytes: number, deadline?: TimeLimit): Procedure<void> {
+    if (!this.isOn) return;
+    this.#publish();
+    if (this.#neededBytes(bytes, 'change') > this.#client.space.free()) return;
+    yield* this.#grow(() => this.ampleBytes(bytes), deadline);
+  }
+
+  /**
+   * Claims `bytes`, and grows the file if necessary. Returns false if they do not fit. Returns true if the
+   * disk rejects writes, because the append reports that. If it throws, nothing is claimed.
+   */
+  *claim(bytes: number, use: SpaceUse, deadline?: TimeLimit): Procedure<boolean> {
+    if (!this.isOn) return true;
+    if (use === 'change') yield* this.allocate(bytes, deadline);
+    const needed = (): number => (this.#isRejecting ? 0 : this.#neededBytes(bytes, use));
+    while (yield* this.#tryAllocate(needed, deadline))
+      if (this.#tryClaimIf(bytes, needed)) return true;
+    return false;
+  }
+
+  /** Like claim(), for `log.append`. Waits for space that is being freed, or else returns ERR_DISK_FULL. */
+  *claimOrWait(bytes: number, deadline?: TimeLimit): Procedure<TangoError | undefined> {
+    if (this.tryClaim(bytes)) return undefined;
+    const { space, context } = this.#client;
+    for (; ; yield* pause(POLL_MS)) {
+      // Read this BEFORE the space, which may be freed at any moment.
+      const mayImprove = space.isReclaiming() || this.claimedBytes() > 0;
+      const isClaimed = yield* this.claim(bytes, 'change', deadline);
+      if (isClaimed || !mayImprove) this.#waitEndMs = undefined;
+      if (isClaimed) return undefined;
+      if (mayImprove && context.now() < (this.#waitEndMs ??= context.now() + SPACE_WAIT_MS_MAX))
+        continue;
+      return this.error('the entry', bytes, 'change', 'trim the log');
+    }
+  }
+
+  /** Ends a claim. Call it AFTER the entries have been passed to the log client, or have failed. */
+  release(bytes: number): void {
+    if (!this.isOn) return;
+    const { space, memory } = this.#client;
+    // Without margins, other threads need the exact count.
+    if (memory.fileUsage.growthBytes() === 0) space.flush();
+    this.#claimed -= bytes;
+    this.#publish();
+  }
+
+  /**
+   * Allocates `bytes` for a checkpoint or another internal entry, which may use the space that changes have
+   * left free. Returns false if they do not fit.
+   */
+  *tryAllocateInternal(bytes: number): Procedure<boolean> {
+    return !this.isOn || (yield* this.#tryAllocate(() => this.#internalBytes(bytes)));
+  }
+
+  /** Whether tryAllocateInternal() would succeed without waiting. */
+  isAllocatedInternal(bytes: number): boolean {
+    return !this.isOn || this.#internalBytes(bytes) <= this.#client.space.allocated();
+  }
+
+  /** Returns ERR_DISK_FULL for `bytes` that do not fit. */
+  error(what: string, bytes: number, use: SpaceUse, remedy: string): TangoError {
+    const free = this.#client.space.free() - (this.#neededBytes(bytes, use) - bytes);
+    const sizes = `needed=${Math.ceil(bytes)}, free=${Math.max(0, Math.floor(free))}`;
+    const text = `the disk is too full for ${what}: ${sizes}; ${remedy}, or free disk space`;
+    return new TangoError('ERR_DISK_FULL', text);
+  }
+
+  /** Called after the free space has decreased. Closes the fast paths once the space is no longer ample. */
+  onSpaceUsed(): void {
+    if (this.#published >= 0 && !this.isAmple()) this.#client.memory.threads.notice();
+  }
+
+  /** Called when an append on the slow path has ended. */
+  onAppendEnded(): void {
+    if (this.#published > 0) this.#publish();
+  }
+
+  /** Returns the claims of this process, with `extraBytes` for each thread that writes. */
+  claimedBytes(extraBytes = 0): number {
+    return this.isOn ? this.#client.memory.fileUsage.claimed(this.#isAlive, extraBytes) : 0;
+  }
+
+  /** Returns the space that a change of `bytes` needs, besides the next checkpoint and the reserve. */
+  bytesFor(bytes: number): number {
+    return this.isOn ? bytes + this.#unusedBytes(bytes) + this.claimedBytes() : bytes;
+  }
+
+  /** Returns the free bytes with which the space is still ample after a change of `bytes`. */
+  ampleBytes(bytes = 0): number {
+    const { space, memory } = this.#client;
+    const checkpoint = this.#checkpointBytes(bytes);
+    const marginMax = MARGIN_SEGMENTS * memory.sharedFile.segmentBytes;
+    const margin = Math.min(MARGIN_SHARE * checkpoint, marginMax);
+    // A thread can append this much before it notices that the space is no longer ample.
+    const unclaimed = space.flushBytes + Math.min(UNCLAIMED_BYTES_MAX, memory.sizes.entryBytesMax);
+    const changes = bytes + this.#unusedBytes(bytes) + this.claimedBytes(unclaimed);
+    return changes + this.#withinLimit(checkpoint + margin) + space.reserveBytes;
+  }
+
+  /** Returns the free bytes below which the changes of another process may be waiting for space. */
+  nearlyFullBytes(): number {
+    return this.ampleBytes() + MARGIN_SEGMENTS * this.#client.memory.sharedFile.segmentBytes;
+  }
+
+  #neededBytes(bytes: number, use: SpaceUse): number {
+    return this.bytesFor(bytes) + this.#keptBytes(bytes, use);
+  }
+
+  #internalBytes(bytes: number): number {
+    const isSmall = bytes <= (RESERVE_SHARES.bulkRemoval * this.#client.space.reserveBytes) / 2;
+    const kept = this.#keptBytes(bytes, isSmall ? 'smallCheckpoint' : 'checkpoint');
+    return bytes + this.#unusedBytes(bytes) + kept;
+  }
+
+  /** Returns the space that has to stay free after `bytes` of this use. */
+  #keptBytes(bytes: number, use: SpaceUse): number {
+    const checkpoint = use === 'change' ? this.#withinLimit(this.#checkpointBytes(bytes)) : 0;
+    return checkpoint + RESERVE_SHARES[use] * this.#client.space.reserveBytes;
+  }
+
+  /**
+   * Returns the space to allocate for the next checkpoint. A store returns that space when it is closed, and
+   * allocating all of it again would delay the first change in proportion to the data. A large store
+   * therefore allocates it step by step, before half of the rest of the current segment is written.
+   */
+  #checkpointBytes(bytes: number): number {
+    const { space, memory } = this.#client;
+    const { fileUsage, usage } = memory;
+    const all = fileUsage.checkpointBytes();
+    if (all <= IMMEDIATE_BYTES_MAX || fileUsage.growthBytes() < all) return all;
+    const { total, left } = fileUsage.opened();
+    const written = 2 * (usage.total() - total + space.pending + bytes);
+    return written >= left - UNCOUNTED_BYTES ? all : (all * written) / left;
+  }
+
+  /** Caps the space for a checkpoint, so that the file stays within its maximum size (durability.md#sizes). */
+  #withinLimit(bytes: number): number {
+    const { space } = this.#client;
+    const max = OVERSHOOT * space.limit;
+    return max === Infinity ? bytes : Math.max(0, Math.min(bytes, max - space.used()));
+  }
+
+  /** An entry does not span segments, so each large entry that is not written yet may waste its own size. */
+  #unusedBytes(bytes: number): number {
+    const { space, memory } = this.#client;
+    const { entryBytesMax } = memory.sizes;
+    if (entryBytesMax <= UNUSED_END_SHARE * memory.sharedFile.segmentBytes) return 0;
+    return Math.min(bytes, entryBytesMax) + (space.backlog() + this.#inFlight) / 2;
+  }
+
+  /** @param needed Counts `bytes` in addition to the claims. */
+  #tryClaimIf(bytes: number, needed: () => number): boolean {
+    this.#claimed += bytes;
+    this.#publish();
+    if (needed() - bytes <= this.#client.space.allocated()) return true;
+    this.release(bytes);
+    return false;
+  }
+
+  /** Returns true once `needed()` bytes are allocated or the disk rejects writes, and otherwise false. */
+  *#tryAllocate(needed: () => number, deadline?: TimeLimit): Procedure<boolean> {
+    const client = this.#client;
+    for (let hasMeasured = false; ; ) {
+      if (needed() <= client.space.allocated() || this.#isRejecting) return true;
+      if (needed() <= client.space.free()) yield* this.#grow(needed, deadline);
+      else if (hasMeasured || this.#measuredAt === client.tail()) return false;
+      else {
+        // The estimate is too low while entries wait for the journal.
+        const tail = client.tail();
+        yield* this.#client.allocateInFile(0, deadline);
+        [hasMeasured, this.#measuredAt] = [true, tail];
+      }
+    }
+  }
+
+  /** Grows the file until `wanted()` bytes are allocated, or until it cannot grow. */
+  *#grow(wanted: () => number, deadline: TimeLimit | undefined): Procedure<void> {
+    const { space, memory } = this.#client;
+    const mayGrow = (): boolean =>
+      wanted() > space.allocated() && memory.fileUsage.growthBytes() > 0 && !this.#isRejecting;
+    while (mayGrow()) {
+      yield* this.#client.allocateInFile(Math.ceil(wanted()), deadline);
+      if (mayGrow()) yield* pause(POLL_MS);
+    }
+  }
+
+  #publish(): void {
+    const { space, memory, flight } = this.#client;
+    const bytes = this.#claimed + Math.floor(this.#inFlight / space.flushBytes) * space.flushBytes;
+    if (bytes !== this.#published) memory.fileUsage.setClaim(flight.thread, bytes);
+    this.#published = bytes;
+  }
+
+  /** The accepted entries that have no position yet. A shared store accepts a queued entry at its turn. */
+  get #inFlight(): number {
+    return this.#client.memory.capabilities.appendsLocally ? this.#client.space.inFlight : 0;
+  }
+
+  get #isRejecting(): boolean {
+    return this.#client.memory.sequencer.rejectReason() !== 0;
+  }
+
+  readonly #isAlive = (thread: number): boolean =>
+    this.#client.memory.threads.state(thread) === ThreadState.ALIVE;
+}
