@@ -2,8 +2,8 @@
  * The free space in a store's file, and the part of it that threads have claimed (runtime/log/file-space.ts).
  *
  *    0 +---------------------------------------------------------------+
- *      | the fields ALLOCATED_END to OPENED_LEFT, 64 bits each         |
- *   48 +---------------------------------------------------------------+
+ *      | the fields ALLOCATED_END to WANTED_END, 64 bits each          |
+ *   56 +---------------------------------------------------------------+
  *      | the claim of each thread, 32 bits each                        |
  *      +---------------------------------------------------------------+
  */
@@ -14,7 +14,8 @@ import { LONG_BYTES, loadLong, storeLong, WORD_BYTES } from './words.ts';
 const [ALLOCATED_END, GROWTH, QUOTA_SIZE, CHECKPOINT, OPENED_TOTAL, OPENED_LEFT] = [
   0, 1, 2, 3, 4, 5,
 ];
-const FIELDS = 6;
+const WANTED_END = 6;
+const FIELDS = 7;
 /** A thread stores 1 + its claim, or 0 if it has never written. A storage unit holds no more than this. */
 const CLAIM_MAX = 2 ** 32 - 2;
 
@@ -38,6 +39,15 @@ export class FileUsage {
 
   setAllocatedEnd(total: number): void {
     storeLong(this.#longs, ALLOCATED_END, Math.max(0, Math.floor(total)));
+  }
+
+  /** Returns the value of allocatedEnd() up to which the file should grow in the background, or 0. */
+  wantedEnd(): number {
+    return loadLong(this.#longs, WANTED_END);
+  }
+
+  setWantedEnd(total: number): void {
+    storeLong(this.#longs, WANTED_END, Math.ceil(total));
   }
 
   /** Returns how many more bytes of entries the file can hold if it grows, or Infinity if unknown. */

@@ -54,11 +54,16 @@ export class EntryAppends {
   ): Procedure<void> {
     const { fileSpace, space } = this.#client;
     const bytes = space.footprint(payload.length, streams.length);
-    if (!fileSpace.isAllocatedInternal(bytes)) {
+    if (!fileSpace.isAllocatedInternal(bytes, !this.urgent)) {
       // The caller may reuse its buffer while this procedure waits.
       payload = new Uint8Array(payload);
-      if (!(yield* fileSpace.tryAllocateInternal(bytes)))
-        throw fileSpace.error('the entry', bytes, 'checkpoint', 'delete something');
+      if (!(yield* fileSpace.tryAllocateInternal(bytes, !this.urgent)))
+        throw fileSpace.error(
+          'an entry',
+          bytes,
+          this.urgent ? 'checkpoint' : 'change',
+          'delete something',
+        );
     }
     this.#pending++;
     const completion = {

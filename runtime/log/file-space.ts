@@ -23,21 +23,29 @@ import { type Procedure, pause } from './procedure.ts';
  */
 const RESERVE_SHARES = {
   change: 1,
+  partOfChange: 1 / 2,
   deletion: 1 / 4,
   checkpoint: 1 / 8,
   bulkRemoval: 1 / 16,
   smallCheckpoint: 0,
 } as const;
+/** A checkpoint or another internal entry is small up to this share of the reserve. */
+const SMALL_SHARE = 1 / 64;
 
 export type SpaceUse = keyof typeof RESERVE_SHARES;
 
 /** The largest entry that needs no claim while the space is ample. */
 export const UNCLAIMED_BYTES_MAX = 64 * 1024;
 /**
- * The margin for the next checkpoint is this share of its size, up to this many segments. It reveals a quota
- * before the data exceeds its limit, and covers the changes for which #checkpointBytes() defers allocation.
+ * The margin for the next checkpoint is its own size, up to this many segments. It reveals a quota before the
+ * data exceeds checkpointBytesMax(), and covers the changes for which #checkpointBytes() defers allocation.
  */
-const [MARGIN_SHARE, MARGIN_SEGMENTS] = [1 / 4, 2];
+const MARGIN_SEGMENTS = 2;
+/**
+ * Once a thread has waited this often for the file to grow, the journal or the maintainer stays this many
+ * segments ahead of it. That speeds up a load of large values with `durability: 'later'`.
+ */
+const [BUSY_WAITS, AHEAD_SEGMENTS] = [3, 2];
 /** The first change after an open allocates up to this many bytes at once. */
 const IMMEDIATE_BYTES_MAX = 16 * 1024 * 1024;
 /** Space for the batches that opening and closing write, which no thread counts. */
@@ -68,10 +76,14 @@ export class FileSpace {
   readonly isOn: boolean;
   readonly #client: FileClient;
   #claimed = 0;
+  /** False while the claim is for deletions, which may use the space of the next checkpoint. */
+  #isChangeClaimed = true;
   /** This thread's claim in shared memory, or -1 if it has none. */
   #published = -1;
   /** The tail at which this thread last had the free space measured exactly. */
   #measuredAt = -1;
+  /** How often this thread has waited for the file to grow. */
+  #waits = 0;
   /** When claimOrWait() stops waiting. Consecutive calls share it, so that a queue waits only once. */
   #waitEndMs: number | undefined;
 
@@ -86,14 +98,13 @@ export class FileSpace {
   isAmple(): boolean {
     if (!this.isOn) return true;
     this.#publish();
-    // Read the claims BEFORE the space: a thread counts its entries, and THEN releases its claim.
-    return this.ampleBytes() <= this.#client.space.allocated();
+    return this.#checkAmple(this.ampleBytes());
   }
 
   /** Claims `bytes` if the space stays ample, and returns whether it has. */
   tryClaim(bytes: number): boolean {
     if (!this.isOn) return true;
-    return this.#tryClaimIf(bytes, () => this.ampleBytes(bytes));
+    return this.#tryClaimIf(bytes, () => this.#checkAmple(this.ampleBytes(bytes) - bytes));
   }
 
   /** Grows the file until the space is ample for a change of `bytes`, unless that is known not to fit. */
@@ -112,8 +123,12 @@ export class FileSpace {
     if (!this.isOn) return true;
     if (use === 'change') yield* this.allocate(bytes, deadline);
     const needed = (): number => (this.#isRejecting ? 0 : this.#neededBytes(bytes, use));
-    while (yield* this.#tryAllocate(needed, deadline))
-      if (this.#tryClaimIf(bytes, needed)) return true;
+    while (yield* this.#tryAllocate(needed, deadline)) {
+      if (!this.#tryClaimIf(bytes, () => needed() - bytes <= this.#client.space.allocated()))
+        continue;
+      this.#isChangeClaimed &&= use === 'change';
+      return true;
+    }
     return false;
   }
 
@@ -140,20 +155,22 @@ export class FileSpace {
     // Without margins, other threads need the exact count.
     if (memory.fileUsage.growthBytes() === 0) space.flush();
     this.#claimed -= bytes;
+    this.#isChangeClaimed ||= this.#claimed === 0;
     this.#publish();
   }
 
   /**
    * Allocates `bytes` for a checkpoint or another internal entry, which may use the space that changes have
    * left free. Returns false if they do not fit.
+   * @param isPart Set for a part of a large change. Other processes do not see the change's claim.
    */
-  *tryAllocateInternal(bytes: number): Procedure<boolean> {
-    return !this.isOn || (yield* this.#tryAllocate(() => this.#internalBytes(bytes)));
+  *tryAllocateInternal(bytes: number, isPart = false): Procedure<boolean> {
+    return !this.isOn || (yield* this.#tryAllocate(() => this.#internalBytes(bytes, isPart)));
   }
 
   /** Whether tryAllocateInternal() would succeed without waiting. */
-  isAllocatedInternal(bytes: number): boolean {
-    return !this.isOn || this.#internalBytes(bytes) <= this.#client.space.allocated();
+  isAllocatedInternal(bytes: number, isPart: boolean): boolean {
+    return !this.isOn || this.#internalBytes(bytes, isPart) <= this.#client.space.allocated();
   }
 
   /** Returns ERR_DISK_FULL for `bytes` that do not fit. */
@@ -166,7 +183,9 @@ export class FileSpace {
 
   /** Called after the free space has decreased. Closes the fast paths once the space is no longer ample. */
   onSpaceUsed(): void {
-    if (this.#published >= 0 && !this.isAmple()) this.#client.memory.threads.notice();
+    if (this.#published < 0) return;
+    this.#publish();
+    if (this.ampleBytes() > this.#client.space.allocated()) this.#client.memory.threads.notice();
   }
 
   /** Called when an append on the slow path has ended. */
@@ -188,12 +207,22 @@ export class FileSpace {
   ampleBytes(bytes = 0): number {
     const { space, memory } = this.#client;
     const checkpoint = this.#checkpointBytes(bytes);
-    const marginMax = MARGIN_SEGMENTS * memory.sharedFile.segmentBytes;
-    const margin = Math.min(MARGIN_SHARE * checkpoint, marginMax);
+    const margin = Math.min(checkpoint, MARGIN_SEGMENTS * memory.sharedFile.segmentBytes);
     // A thread can append this much before it notices that the space is no longer ample.
     const unclaimed = space.flushBytes + Math.min(UNCLAIMED_BYTES_MAX, memory.sizes.entryBytesMax);
     const changes = bytes + this.#unusedBytes(bytes) + this.claimedBytes(unclaimed);
     return changes + this.#withinLimit(checkpoint + margin) + space.reserveBytes;
+  }
+
+  /**
+   * Returns the size of the largest checkpoint after which the next one still fits. The trimmed part of the
+   * oldest segment is not free, which matters on a small disk.
+   */
+  checkpointBytesMax(): number {
+    if (!this.isOn) return Number.POSITIVE_INFINITY;
+    const { space, memory } = this.#client;
+    const bytes = Math.max(0, space.total() - space.reserveBytes);
+    return Math.max((bytes - memory.sharedFile.segmentBytes) / 2, bytes / 3);
   }
 
   /** Returns the free bytes below which the changes of another process may be waiting for space. */
@@ -205,15 +234,18 @@ export class FileSpace {
     return this.bytesFor(bytes) + this.#keptBytes(bytes, use);
   }
 
-  #internalBytes(bytes: number): number {
-    const isSmall = bytes <= (RESERVE_SHARES.bulkRemoval * this.#client.space.reserveBytes) / 2;
+  #internalBytes(bytes: number, isPart: boolean): number {
+    if (isPart && this.#isChangeClaimed && this.#client.memory.capabilities.hasOtherProcesses)
+      return bytes + this.#keptBytes(bytes, 'partOfChange');
+    const isSmall = bytes <= SMALL_SHARE * this.#client.space.reserveBytes;
     const kept = this.#keptBytes(bytes, isSmall ? 'smallCheckpoint' : 'checkpoint');
     return bytes + this.#unusedBytes(bytes) + kept;
   }
 
   /** Returns the space that has to stay free after `bytes` of this use. */
   #keptBytes(bytes: number, use: SpaceUse): number {
-    const checkpoint = use === 'change' ? this.#withinLimit(this.#checkpointBytes(bytes)) : 0;
+    const isChange = use === 'change' || use === 'partOfChange';
+    const checkpoint = isChange ? this.#withinLimit(this.#checkpointBytes(bytes)) : 0;
     return checkpoint + RESERVE_SHARES[use] * this.#client.space.reserveBytes;
   }
 
@@ -232,7 +264,7 @@ export class FileSpace {
     return written >= left - UNCOUNTED_BYTES ? all : (all * written) / left;
   }
 
-  /** Caps the space for a checkpoint, so that the file stays within its maximum size (durability.md#sizes). */
+  /** Caps the space for a checkpoint, to keep the file within its maximum size (durability.md#sizes). */
   #withinLimit(bytes: number): number {
     const { space } = this.#client;
     const max = OVERSHOOT * space.limit;
@@ -247,11 +279,25 @@ export class FileSpace {
     return Math.min(bytes, entryBytesMax) + (space.backlog() + this.#inFlight) / 2;
   }
 
-  /** @param needed Counts `bytes` in addition to the claims. */
-  #tryClaimIf(bytes: number, needed: () => number): boolean {
+  /** Returns whether `ampleBytes` are allocated. If they are, a busy thread has more allocated meanwhile. */
+  #checkAmple(ampleBytes: number): boolean {
+    const { space, memory } = this.#client;
+    const allocated = space.allocated();
+    if (ampleBytes > allocated) return false;
+    if (this.#waits < BUSY_WAITS) return true;
+    const wanted = this.#withinLimit(ampleBytes + AHEAD_SEGMENTS * memory.sharedFile.segmentBytes);
+    if (wanted > allocated) memory.fileUsage.setWantedEnd(memory.usage.total() + wanted);
+    return true;
+  }
+
+  /**
+   * @param fits Must read the claims, which then include `bytes`, BEFORE the space: a thread counts its
+   *   entries, and THEN releases its claim.
+   */
+  #tryClaimIf(bytes: number, fits: () => boolean): boolean {
     this.#claimed += bytes;
     this.#publish();
-    if (needed() - bytes <= this.#client.space.allocated()) return true;
+    if (fits()) return true;
     this.release(bytes);
     return false;
   }
@@ -277,6 +323,7 @@ export class FileSpace {
     const { space, memory } = this.#client;
     const mayGrow = (): boolean =>
       wanted() > space.allocated() && memory.fileUsage.growthBytes() > 0 && !this.#isRejecting;
+    if (mayGrow()) this.#waits++;
     while (mayGrow()) {
       yield* this.#client.allocateInFile(Math.ceil(wanted()), deadline);
       if (mayGrow()) yield* pause(POLL_MS);

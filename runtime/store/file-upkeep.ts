@@ -61,6 +61,15 @@ export class FileUpkeep {
     }
   }
 
+  /** Returns the free bytes to allocate in the background: the reserve, or a busy thread's request. */
+  takeWantedBytes(): number {
+    const { memory, space } = this.#client;
+    const wanted = memory.fileUsage.wantedEnd() - memory.usage.total();
+    // A request counts only once, so that the file does not grow again after a vacuum.
+    memory.fileUsage.setWantedEnd(0);
+    return Math.max(space.reserveBytes, wanted);
+  }
+
   /** Call after a write has failed for lack of space. */
   onFull(writer: SegmentWriter): void {
     this.#measured.size = -1;

@@ -17,6 +17,7 @@ class FullDisk {
   nowMs = 0;
   duringRun = (): void => {};
   afterFree = (): void => {};
+  duringPlayback = (): void => {};
 
   /** Runs makeSpace() for a small change. Each pause takes a millisecond. */
   makeSpace(): boolean {
@@ -33,7 +34,19 @@ class FullDisk {
       isReclaiming: () => disk.isReclaiming,
     };
     const sequencer = { tail: () => 10, trimMark: () => 0, rejectReason: () => 0 };
-    const client = { space, memory: { sequencer }, context: { now: () => disk.nowMs } };
+    const memory = {
+      sequencer,
+      capabilities: { outlivesProcess: true },
+      usage: { reclaimedTo: () => 0 },
+    };
+    const fileSpace = {
+      ...{ bytesFor: (bytes: number) => bytes, claimedBytes: () => 0 },
+      *claim() {
+        yield* [];
+        return true;
+      },
+    };
+    const client = { space, fileSpace, memory, tail: () => 10, context: { now: () => disk.nowMs } };
     const compaction = {
       ...{ isOn: true, isRunning: false },
       get isWriting() {
@@ -46,12 +59,18 @@ class FullDisk {
       },
     };
     const garbage = {
-      ...{ costMax: () => 0, bytesMin: () => 1 },
+      ...{ costMax: () => 1, bytesMin: () => 1 },
       get start() {
         return disk.start;
       },
     };
-    const context = { client, holds: {}, lowestHold: () => Infinity };
+    const playback = {
+      *playTo() {
+        yield* [];
+        disk.duringPlayback();
+      },
+    };
+    const context = { client, playback, holds: {}, lowestHold: () => Infinity };
     const steps = new Backpressure(context as never, compaction, garbage as never).makeSpace(10, 0);
     for (let step = steps.next(); ; step = steps.next(), disk.nowMs++) {
       if (step.done) return step.value;
@@ -91,5 +110,13 @@ for (const [event, before, after] of [
     assert.ok(disk.makeSpace());
   });
 }
+
+backpressure('plays the log while it waits for the checkpoint of another process', () => {
+  const disk = new FullDisk();
+  disk.isWriting = true;
+  disk.duringRun = () => assert.ok(disk.runs < 3);
+  disk.duringPlayback = () => void Object.assign(disk, { isWriting: false, free: 100 });
+  assert.ok(disk.makeSpace());
+});
 
 backpressure.run();

@@ -30,6 +30,7 @@ const CHECKPOINTS_MIN = 2.75;
 export type ChangeUse = Extract<SpaceUse, 'change' | 'deletion' | 'bulkRemoval'>;
 /** The bytes of an entry's changes for each use, and how much they add to the data. */
 export type SpaceNeeds = Record<ChangeUse | 'growth', number>;
+export type SpaceErrors = Partial<Record<ChangeUse, TangoError>>;
 
 /** What Backpressure needs from Compaction. */
 interface Compactor {
@@ -47,8 +48,8 @@ export class Backpressure {
   readonly #garbage: LogGarbage;
   /** The tail after the last checkpoint that was written only because a change had no space. */
   #forcedAt: Position = -1;
-  /** A hold that a change has timed out waiting for. Later changes do not wait for this hold. */
-  #stuckHold: Position | undefined;
+  /** The hold and the trim that a change has timed out waiting for. Later changes do not wait for them. */
+  #stuckAt = '';
   /** The claim for the entry that the outbox is sending. */
   #claimed = 0;
 
@@ -96,7 +97,7 @@ export class Backpressure {
   }
 
   /** Claims the space for an entry's changes. Returns an error for each use that has to be rejected. */
-  *errorsFor(needs: SpaceNeeds): Procedure<Partial<Record<ChangeUse, TangoError>>> {
+  *errorsFor(needs: SpaceNeeds): Procedure<SpaceErrors> {
     const { fileSpace } = this.#context.client;
     const removals = needs.deletion + needs.bulkRemoval;
     try {
@@ -125,7 +126,7 @@ export class Backpressure {
    * `bytes` that adds `growth` bytes of data. Claims that space, or returns false.
    */
   *makeSpace(bytes: number, growth: number): Procedure<boolean> {
-    const { client, holds, lowestHold } = this.#context;
+    const { client, holds, lowestHold, playback } = this.#context;
     const { space, fileSpace } = client;
     const compaction = this.#compaction;
     const { sequencer } = client.memory;
@@ -137,6 +138,8 @@ export class Backpressure {
       if (!this.lacksSpace(bytes, growth) && (yield* claim())) return true;
       const [tail, trimMark, start] = [client.tail(), sequencer.trimMark(), this.#garbage.start];
       const wasWriting = compaction.isWriting;
+      // Only playback shows that another thread or process has finished its checkpoint.
+      if (client.memory.capabilities.outlivesProcess) yield* playback.playTo(tail);
       this.waitingBytes = fileSpace.bytesFor(needed);
       if (compaction.isOn) yield* compaction.runForSpace();
       else if (!fileSpace.isOn || this.#exceedsLimit(bytes, 1)) return false;
@@ -157,17 +160,17 @@ export class Backpressure {
       const fits = fileSpace.isOn || bytes + (isOwnHold ? 0 : this.reservedBytes()) <= space.free();
       if (fits && (isOwnHold || !this.#exceedsLimit(bytes, OVERSHOOT)) && (yield* claim()))
         return true;
-      const mayImprove = isFreeing || (isHeld && !isOwnHold && hold !== this.#stuckHold);
       if (!isHeld && this.#mayForceCheckpoint(bytes, isFreeing)) {
         yield* compaction.runForSpace(true);
         if (!compaction.isWriting) this.#forcedAt = client.tail();
-      } else if (
-        !(mayImprove || (fileSpace.isOn && !isHeld && client.tail() !== tail)) ||
-        client.context.now() >= endMs
-      ) {
-        if (!isOwnHold) this.#stuckHold = hold;
-        return false;
+        continue;
       }
+      // Other threads may have used the space after this round found no compaction due.
+      const hasLostRace = fileSpace.isOn && !isHeld && client.tail() !== tail;
+      if (!isFreeing && !hasLostRace && (!isHeld || isOwnHold)) return false;
+      const state = `${isHeld && hold} ${client.memory.usage.reclaimedTo()} ${trimMark}`;
+      if (client.context.now() >= endMs) this.#stuckAt = state;
+      if (this.#stuckAt === state) return false;
     }
     return true;
   }
@@ -182,8 +185,10 @@ export class Backpressure {
     if (!this.#compaction.isOn || this.#forcedAt === client.tail()) return false;
     if (!this.#isDiskTheCause(bytes)) return true;
     // Deletions must get their checkpoint before they have used up the reserve.
-    const cost = this.#garbage.costMax();
-    return !isFreeing && cost <= space.free() && space.used() - cost >= space.reserveBytes / 2;
+    const garbage = space.used() - this.#garbage.costMax();
+    return (
+      !isFreeing && this.#garbage.costMax() <= space.free() && garbage >= space.reserveBytes / 2
+    );
   }
 
   /** Returns the error for a change of `bytes` for which makeSpace() has found no space. */

@@ -30,6 +30,7 @@ import { type CheckpointElection, overtakenError } from './checkpoint-election.t
 import type { Companions } from './companions.ts';
 import { RecordAppender } from './record-appender.ts';
 import { Relocation } from './relocation.ts';
+import { lowestRequiredIn } from './replaced-range.ts';
 import type { CheckpointContext, StateEncoder } from './state-encoder.ts';
 import type { StateOffers } from './state-offers.ts';
 
@@ -94,7 +95,7 @@ export class CheckpointRun {
     const limitBefore = playback.judge.limitAt(covered);
     // Read the holds again AFTER the mark. A transaction that starts later has its snapshot above the mark.
     const held = Math.max(limitBefore, Math.min(mark.held, covered, lowestHold()));
-    const summary = yield* abortedFrom(client, playback, { limit: held, covered, limitBefore });
+    let summary = yield* abortedFrom(client, playback, { limit: held, covered, limitBefore });
     const offeredSizes = Array.from(offered.values(), ({ bytes }) => bytes);
     this.#publishSize([...encoder.sizes, ...offeredSizes], mark.usage);
     yield* this.#checkSpace(appender.footprintOf(encoder.sizes));
@@ -106,6 +107,7 @@ export class CheckpointRun {
       if (!encoder.states.has(object)) sections.push(section);
     }
     encoder.clear();
+    if (client.sharedStore !== undefined) summary = yield* this.#retainRequired(summary, sections);
     // Omit `relocated` if there was nothing to relocate.
     const relocated =
       this.#relocated || lowestReferenceIn(sections) < covered ? this.#relocated : undefined;
@@ -196,6 +198,23 @@ export class CheckpointRun {
     const relocation = new Relocation(client, playback.loader, appender, lastStateBytes());
     const catchUp = (): Procedure<void> => companions.catchUp(companion);
     this.#relocated = yield* relocation.run(companions.views(companion), client.tail(), catchUp);
+  }
+
+  /**
+   * Lowers the limit for the changes that other processes have appended since the mark, as their holds would
+   * have done in this process. The checkpoint would otherwise use up its disk space and replace nothing.
+   */
+  *#retainRequired(
+    summary: CheckpointSummary,
+    sections: readonly Section[],
+  ): Procedure<CheckpointSummary> {
+    const { client, playback } = this.#context;
+    const { covered, limitBefore } = summary;
+    const range = { from: covered, end: client.tail(), sections };
+    const limit = yield* lowestRequiredIn(client, playback.loader, range);
+    if (limit >= summary.limit || limit < Math.max(limitBefore, client.memory.sequencer.trimMark()))
+      return summary;
+    return yield* abortedFrom(client, playback, { limit, covered, limitBefore });
   }
 
   /** Encodes the index and appends the checkpoint record. Returns the position of the record. */

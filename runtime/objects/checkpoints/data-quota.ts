@@ -15,14 +15,20 @@ import type { ObjectPlayer } from '../base/object-binding.ts';
 import { OBJECT_BYTES } from '../base/state-growth.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { dataLimitError } from '../records/change-errors.ts';
-import { describeSizes, type LogClient, type Procedure, pause } from '../records/log.ts';
+import {
+  describeSizes,
+  isDiskFullError,
+  type LogClient,
+  type Procedure,
+  pause,
+} from '../records/log.ts';
 import {
   BATCH_HEADER_BYTES,
   isLinked,
   type ObjectId,
   type ObjectRecord,
 } from '../records/record.ts';
-import type { ChangeUse, SpaceNeeds } from './backpressure.ts';
+import type { ChangeUse, SpaceErrors, SpaceNeeds } from './backpressure.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { Compaction } from './compaction.ts';
 import { expireDue } from './due-entries.ts';
@@ -54,8 +60,8 @@ interface Candidate {
 }
 
 /** Returns the maximum size of the data of all objects, in bytes. */
-export function dataBytesMax({ space }: LogClient): number {
-  return Math.floor(DATA_SHARE * space.capacity());
+export function dataBytesMax({ space, fileSpace }: LogClient): number {
+  return Math.floor(Math.min(DATA_SHARE * space.capacity(), fileSpace.checkpointBytesMax()));
 }
 
 function useOf({ bytes, hasBulkRemoval }: Growth): ChangeUse {
@@ -70,6 +76,8 @@ export class DataQuota {
   #nextMeasurementMs = 0;
   /** The tail after this thread's last measurement. */
   #tail = -1;
+  /** The value of #elements() at that time. */
+  #measuredElements = 0;
 
   constructor(context: QuotaContext) {
     this.#context = context;
@@ -132,7 +140,7 @@ export class DataQuota {
       }
     }
     if (rejections.size === changes.length) return rejections;
-    const spaceErrors = yield* compaction.backpressure.errorsFor(needs);
+    const spaceErrors = yield* this.#spaceErrorsFor(needs);
     let entryBytes = client.space.footprint(BATCH_HEADER_BYTES, 1);
     for (const [i, change] of changes.entries()) {
       // The outbox does not append the commits that are linked to a rejected commit.
@@ -149,6 +157,20 @@ export class DataQuota {
     }
     if (used >= NEAR_SHARE * max) this.#warn(used, max);
     return rejections;
+  }
+
+  /** Claims the space. The next checkpoint's size is an estimate, so it may measure before it rejects. */
+  *#spaceErrorsFor(needs: SpaceNeeds): Procedure<SpaceErrors> {
+    const { client, compaction } = this.#context;
+    const errors = yield* compaction.backpressure.errorsFor(needs);
+    if (!compaction.isOn || !isDiskFullError(needs.change > 0 ? errors.change : errors.deletion))
+      return errors;
+    const data = client.memory.usage.data();
+    if (!this.#mayBeTooHigh(data) && data.untrackedBytes <= TOLERANCE * client.space.capacity())
+      return errors;
+    this.release();
+    while (!(yield* this.#tryMeasure())) yield* pause(RETRY_MS);
+    return yield* compaction.backpressure.errorsFor(needs);
   }
 
   *#growthsOf(changes: readonly Candidate[]): Procedure<Growth[]> {
@@ -203,15 +225,23 @@ export class DataQuota {
     const { client, now } = this.#context;
     // Threads that overwrite the same value concurrently each count the difference, so errors accumulate.
     if (hasBulkRemovals || bytesSinceMeasured > STALE_SHARE * dataBytesMax(client)) return true;
-    if (client.context.now() < this.#nextMeasurementMs) return false;
     // Other processes track their deletions in their own memory.
     const mayOthersHaveDeleted =
       client.memory.capabilities.hasOtherProcesses && this.#tail !== client.tail();
+    if (client.context.now() < this.#nextMeasurementMs)
+      return mayOthersHaveDeleted && this.#elements() < (1 - STALE_SHARE) * this.#measuredElements;
     return (
       mayOthersHaveDeleted ||
       bytesSinceMeasured > TOLERANCE * dataBytesMax(client) ||
       now() >= this.#nextDeadline
     );
+  }
+
+  /** Counts the elements in this thread's views. */
+  #elements(): number {
+    let count = 0;
+    for (const player of this.#context.playback.players.values()) count += player.count?.() ?? 0;
+    return count;
   }
 
   *#tryMeasure(): Procedure<boolean> {
@@ -221,18 +251,19 @@ export class DataQuota {
     if (measured === undefined) return false;
     this.#nextDeadline = measured.nextDeadline;
     this.#tail = client.tail();
+    this.#measuredElements = this.#elements();
     this.#nextMeasurementMs = startMs + (client.context.now() - startMs) / MEASURING_SHARE;
     return true;
   }
 
   #quotaError(needed: number, used: number, max: number): TangoError {
-    const { space } = this.#context.client;
-    const sizes = `${describeSizes(needed, used, max)}, which is ${100 * DATA_SHARE} % of`;
-    if (space.isBoundByDisk()) {
-      const text = `the disk is too full for more data: ${sizes} the space available to the store`;
+    const { space, fileSpace } = this.#context.client;
+    const [sizes, share] = [describeSizes(needed, used, max), `${100 * DATA_SHARE} % of`];
+    if (max < Math.floor(DATA_SHARE * space.limit) && fileSpace.isOn) {
+      const text = `the disk is too full for more data: ${sizes}, at most ${share} the store's space`;
       return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
     }
-    const text = `the objects have reached their limit: ${sizes} ${space.describeLimit()}`;
+    const text = `the objects have reached their limit: ${sizes}, which is ${share} ${space.describeLimit()}`;
     return dataLimitError(`${text}; delete something, or ${space.adviceOnLimit()}`);
   }
 

@@ -40,6 +40,8 @@ const STEPS = 16;
 const STEP_REFERENCES_MAX = 8192;
 /** The references are first distributed over this many equal ranges of positions, then merged into steps. */
 const BUCKETS = 4096;
+/** Relocation leaves this share of a store's reserve to deletions (protocol.md#file-space). */
+const RESERVE_SHARE = 1 / 4;
 
 export class Relocation {
   readonly #client: LogClient;
@@ -123,7 +125,8 @@ export class Relocation {
   *#tryAppend(object: ObjectId, batch: readonly Update[], bytes: number): Procedure<boolean> {
     const needed = this.#appender.footprintOf([bytes]);
     // Check for each entry, because other threads append meanwhile.
-    if (!(yield* this.#appender.tryAllocate(needed + this.#stateBytes))) return false;
+    const kept = this.#stateBytes + RESERVE_SHARE * this.#client.space.reserveBytes;
+    if (!(yield* this.#appender.tryAllocate(needed + kept))) return false;
     this.#relocated += needed;
     if (batch.length === 1) yield* this.#appender.record(batch[0], [streamOf(object)]);
     else yield* this.#appender.append(batch, [streamOf(object)]);

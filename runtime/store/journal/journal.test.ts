@@ -1,6 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EventQueue } from '../../../actors/event-queue.ts';
+import { Message, MessageType } from '../../../actors/message.ts';
 import { Deferred } from '../../log/deferred.ts';
 import { trimPrefix } from '../../log/trims.ts';
 import { clientOfLog } from '../../testing/client-of-log.ts';
@@ -12,13 +13,14 @@ import { CallerStep } from './caller-step.ts';
 import { Journal } from './journal.ts';
 
 const test = suite('journal');
+const SEGMENT_BYTES = 2 ** 18;
 
 /** Returns a journal that has gone to sleep, on a simulated disk and with a simulated clock. */
-function sleepingJournal(segmentBytes = 65_536) {
+function sleepingJournal() {
   const client = clientOfLog(0, { directory: 'none', storageUnits: 4, replicas: 2 });
   const { memory } = client;
   const disk = new SimulatedDisk(512);
-  const store = createStore(disk, smallShape(segmentBytes));
+  const store = createStore(disk, smallShape(SEGMENT_BYTES));
   const opened = beginAppends(store, fillFrom(store, memory), memory);
   const timers = new EventQueue<number>();
   let nowMs = 0;
@@ -100,25 +102,17 @@ test('wakes at a prefix trim', () => {
   assert.is(memory.usage.reclaimedTo(), 1);
 });
 
-/** Appends 2 MB, and returns the size of the file when the first of those entries becomes durable. */
-function sizeAfterFirstBatch(logBytes: number): number {
-  const { memory, store, run, append } = sleepingJournal(2 ** 20);
-  const { sequencer, usage } = memory;
-  usage.setLimit(logBytes);
-  for (let i = 0; i < 100; i++) append(20_000);
-  const sizes: number[] = [];
-  const raise = sequencer.raiseDurableMark.bind(sequencer);
-  sequencer.raiseDurableMark = (mark) => {
-    sizes.push(store.file.size());
-    return raise(mark);
-  };
+test('grows the file on request, and returns that space when the log is closed', () => {
+  const { client, journal, store, run, append } = sleepingJournal();
+  const size = store.file.size();
+  append();
+  journal.receive(
+    Object.assign(new Message(), { type: MessageType.JOURNAL_GROW, position: 500_000 }),
+  );
   run(100);
-  return sizes[0];
-}
-
-test('allocates a large backlog twice before it lets writers continue, within logBytes', () => {
-  assert.ok(sizeAfterFirstBatch(Infinity) > 5e6);
-  assert.ok(sizeAfterFirstBatch(3e6) <= 3e6 + 2 ** 20);
+  assert.ok(client.space.allocated() >= 500_000 && store.file.size() > size);
+  client.inFlight(() => journal.finish());
+  assert.is(store.file.size(), size);
 });
 
 test.run();

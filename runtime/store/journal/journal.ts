@@ -228,9 +228,9 @@ export class Journal implements Actor {
     batches.collect(writer, writer.mark);
     steps.write(isClosed);
     try {
-      this.#allocate(steps);
-      if (isWorthShrinkingAtClose(writer.segments)) while (!steps.shrink(0, isClosed));
       const { reserveBytes } = this.#client.space;
+      this.#allocate(steps, reserveBytes);
+      if (isWorthShrinkingAtClose(writer.segments)) while (!steps.shrink(0, isClosed));
       steps.rearrange((_, calls) => releaseEnd(writer, calls, reserveBytes), isClosed);
     } catch {
       // Shrinking is optional. The file already holds the whole log.
@@ -335,7 +335,7 @@ export class Journal implements Actor {
     this.#seenMark = steps.writer.mark;
     sequencer.setRejectReason(0);
     this.#answer(SlotOutcome.OK, hasGrown);
-    if (hasWritten || this.#upkeep.isAtQuota) this.#allocate(steps);
+    if (hasWritten || this.#upkeep.isAtQuota) this.#allocate(steps, this.#upkeep.takeWantedBytes());
     steps.markDurable();
     const rearranges =
       this.#vacuum.hasRequests || (!hasGrown && this.#upkeep.isShrinkDue(steps.writer));
@@ -360,7 +360,7 @@ export class Journal implements Actor {
   }
 
   /** Adds one segment if fewer than `bytes` are free, and returns whether it did. */
-  #allocate(steps: JournalStep, bytes = this.#client.space.reserveBytes): boolean {
+  #allocate(steps: JournalStep, bytes: number): boolean {
     const hasGrown = this.#upkeep.tryGrow(steps.writer, bytes);
     this.#publishFreeSpace(steps);
     return hasGrown;

@@ -348,7 +348,9 @@ class StoreSpace {
   #segments(): SegmentWriter | undefined {
     const { cursor, writer } = this.#file;
     const retainedFrom = this.#client.memory.storeProgress?.retainedFrom();
-    const state = `${cursor.segmentIndex} ${cursor.last.segments} ${cursor.last.trimMark} ${retainedFrom}`;
+    // Writers grow the file long before a batch records its size.
+    const size = `${cursor.last.segments} ${this.#access.store.file.size()}`;
+    const state = `${cursor.segmentIndex} ${size} ${cursor.last.trimMark} ${retainedFrom}`;
     try {
       const isSameSegment =
         this.#listed !== undefined && cursor.bytesLeft <= this.#listed.writer.unwritten;
@@ -362,14 +364,17 @@ class StoreSpace {
   }
 
   /**
-   * Keeps the reserve allocated. While this process delays a trim, it also finds out whether the writers have
-   * met a quota, at which its pins have to give way (PendingTrims).
+   * Grows the file in the background. While this process delays a trim, it also finds out whether the writers
+   * have met a quota, at which its pins have to give way (PendingTrims).
    */
   #grow(writer: SegmentWriter): SegmentWriter {
     const { segmentBytes } = writer;
-    const { memory, space, fileSpace } = this.#client;
+    const { memory, fileSpace } = this.#client;
     const delaysTrim = memory.sequencer.trimMark() < this.#file.cursor.last.trimMark;
-    const wanted = delaysTrim ? fileSpace.nearlyFullBytes() : space.reserveBytes;
+    const wanted = Math.max(
+      this.#upkeep.takeWantedBytes(),
+      delaysTrim ? fileSpace.nearlyFullBytes() : 0,
+    );
     const grow = (): void => this.#access.growTo(writer.bytes + segmentBytes);
     if (!this.#upkeep.tryGrow(writer, wanted, grow)) return writer;
     this.#listed = undefined;

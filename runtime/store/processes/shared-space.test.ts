@@ -7,7 +7,7 @@ import { segmentOffset } from '../format/segments.ts';
 import { newSetup, opened } from './testing/simulation/scripted-processes.ts';
 import type { SimulatedProcess } from './testing/simulation/simulated-process.ts';
 
-const test = suite('space ahead');
+const test = suite('shared space');
 
 const SEGMENT_BYTES = 4096;
 /** The quota allows this many segments. One of them is the spare. */
@@ -26,6 +26,7 @@ function underQuota() {
 }
 
 function change({ file, client }: Thread): void {
+  assert.ok(file.allocate(SEGMENT_BYTES).next().done);
   assert.ok(file.tryAppend(new Uint8Array(128), [11], EntryKind.APPLICATION) >= 0);
   client.space.flush();
 }
@@ -80,6 +81,7 @@ test('an estimate counts the entries that follow its listing', () => {
   const { usage } = client.memory;
   fillTo(thread, LAST_SEGMENT);
   const listed = file.writer.listSegments();
+  change(thread);
   usage.add(usage.step + SEGMENT_BYTES, listed.mark);
   new FileUpkeep(client).publish(listed, 0);
   assert.is(client.space.free(), 0);
@@ -95,15 +97,17 @@ test('a raised quota is forgotten once the file has grown', () => {
   assert.equal([upkeep.isAtQuota, thread.client.space.free()], [false, Infinity]);
 });
 
-test('nothing is allocated ahead in a store of one segment, or beyond logBytes', () => {
-  const { thread } = underQuota();
-  const freeSegmentsIn = (segment: number): number => {
-    fillTo(thread, segment);
-    const { count, usedCount } = thread.file.writer.listSegments().segments;
-    return count - usedCount;
-  };
-  thread.client.memory.usage.setLimit(2 * SEGMENT_BYTES);
-  assert.equal([0, 1, 2].map(freeSegmentsIn), [1, 2, 1]);
+test('a writer notices that another process has shrunk the file', () => {
+  const { setup, thread } = underQuota();
+  const { file } = opened(setup).threads[1];
+  const append = () => thread.file.tryAppend(new Uint8Array(128), [11], EntryKind.APPLICATION);
+  setup.machine.fileBytesMax = Infinity;
+  for (let i = 0; i < 10; i++) thread.file.allocate(Infinity).next();
+  fillTo(thread, 1);
+  assert.ok(thread.client.space.allocated() > 5 * SEGMENT_BYTES);
+  assert.ok(file.tryWithLock(() => assert.ok(file.writer.shrink())));
+  assert.ok(append() >= 0);
+  assert.ok(thread.client.space.allocated() < 2 * SEGMENT_BYTES);
 });
 
 test.run();

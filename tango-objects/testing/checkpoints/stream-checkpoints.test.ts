@@ -25,6 +25,7 @@ function clientWithoutActors(): LogClient {
     attachMax: 1,
     isKept: true,
   });
+  memory.fileUsage.setAllocatedEnd(2 ** 20);
   const thread = memory.threads.claim(0, 1);
   return clientOn({
     memory,

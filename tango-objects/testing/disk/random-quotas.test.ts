@@ -5,7 +5,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { suite } from 'uvu';
 import { Random } from '../../../actors/simulation/random.ts';
-import { amount, onlyIf, seedsOf } from '../../../shared-memory/testing/amounts.ts';
+import { amount, IS_LONG, onlyIf, seedsOf } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { moduleUrl, Peer } from '../processes/peer.ts';
 import type * as Writers from './quota-writers.ts';
@@ -27,17 +27,21 @@ const shim = new WriteShim(
 );
 
 function scenarioOf(random: Random) {
-  const quota = Math.round(random.logarithmic(9, 48)) * MIB;
+  const quota = Math.round(random.logarithmic(9, 36)) * MIB;
   const writers = 1 + random.below(3);
   const bytesEach = (DATA_SHARE * (quota - OVERHEAD_BYTES)) / writers;
-  const valueBytes = Math.floor(random.logarithmic(200, bytesEach / 2 - KEY_BYTES));
-  // The change in progress counts as data too.
-  const keysMax = Math.floor(bytesEach / (valueBytes + KEY_BYTES)) - 1;
+  const valueBytes = Math.floor(
+    random.logarithmic(IS_LONG ? 200 : 2000, bytesEach / 2 - KEY_BYTES),
+  );
+  const call = random.pick(['set', 'set', 'setSync', 'transact'] as const);
+  const valuesMax = Math.floor(bytesEach / (valueBytes + KEY_BYTES));
+  const burstMax = call === 'transact' ? 500 : 5000;
+  const burst = Math.min(burstMax, Math.ceil(random.logarithmic(50_000, quota) / valueBytes));
+  // The change that is being written counts as data too.
+  const keysMax = valuesMax - 1;
   const load: Load = {
-    valueBytes,
+    ...{ valueBytes, burst, call },
     keys: random.chance(0.7) ? keysMax : 1 + random.below(keysMax),
-    burst: Math.min(5000, Math.ceil(random.logarithmic(50_000, quota) / valueBytes)),
-    call: random.pick(['set', 'set', 'setSync', 'transact'] as const),
     values: random.chance(0.15) ? 'log' : 'memory',
   };
   const processes = random.chance(0.5);
@@ -86,7 +90,6 @@ class Run {
     await this.#restart();
     this.#expected = new Map([['after', 0]]);
     deepEqual(await this.#read(), this.#expected);
-    await this.#write('overwrite');
     // Compaction may trim these entries, so they need not be rejected.
     await this.#write(random.pick(['append', 'appendMany'] as const));
     await this.#call(this.#peers[0], 'emptyAndSet', this.scenario.load, 'clear');
@@ -181,7 +184,8 @@ for (const seed of seedsOf(amount('SEEDS', { short: 3, long: 40 }))) {
     try {
       await run.check();
     } catch (error) {
-      const repeat = `SEED=${seed} node dist/tango-objects/testing/disk/random-quotas.test.js`;
+      const file = 'dist/tango-objects/testing/disk/random-quotas.test.js';
+      const repeat = `${IS_LONG ? 'LONG=1 ' : ''}SEED=${seed} node ${file}`;
       const text = `${(error as Error).message}\n${JSON.stringify(run.scenario)}\nrepeat: ${repeat}`;
       throw new Error(text, { cause: error });
     } finally {

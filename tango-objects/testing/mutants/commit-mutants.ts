@@ -266,9 +266,7 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a trim ignores commits between the mark and the record',
     file: 'runtime/objects/checkpoints/replaced-range',
-    edits: [
-      ['if (batch.records.some((record) => lowestRequiredPosition(record) < limit))', 'if (false)'],
-    ],
+    edits: [['sections })) < limit)', 'sections })) < 0)']],
     seenBy: [CHECKPOINTS, 'judged without it'],
   },
   {

@@ -12,7 +12,7 @@ const EARLY = /a session that counts as dead|a live writer counts as alive|a hel
 const REGRESSIONS = 'runtime/store/processes/testing/simulation/regressions';
 const DAMAGED = /the store is damaged/;
 const LOCK = 'runtime/store/processes/page-lock';
-const AHEAD = 'runtime/store/processes/space-ahead';
+const SPACE = 'runtime/store/processes/shared-space';
 const UPKEEP = 'runtime/store/file-upkeep';
 const GRANT = 'const granted = sequencer.grantNext(streams, count, this.#grantedHeaders);';
 
@@ -336,27 +336,27 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     seenBy: simulation(EARLY, 1),
   },
   {
-    what: 'writers look for a quota only during a checkpoint of their process',
-    file: AHEAD,
-    edits: [['segments.usedCount > 1', 'isCheckpointing']],
-    seenBy: [AHEAD, 'every process learns of the quota'],
+    what: 'a writer relies on space that another process has removed from the file',
+    file: SPACE,
+    edits: [[' && last.segments === seen.segments', '']],
+    seenBy: [SPACE, 'has shrunk the file'],
   },
   {
     what: 'an old listing clears the quota',
     file: UPKEEP,
     edits: [['writer.file.size() >= quotaSize', 'false']],
-    seenBy: [AHEAD, 'a late estimate'],
+    seenBy: [SPACE, 'a late estimate'],
   },
   {
     what: 'an estimate overwrites that of a thread that has just found a quota',
     file: UPKEEP,
-    edits: [['quotaSize !== usage.quotaSize()', 'quotaSize < 0']],
-    seenBy: [AHEAD, 'during its measurement'],
+    edits: [['quotaSize !== fileUsage.quotaSize()', 'quotaSize < 0']],
+    seenBy: [SPACE, 'during its measurement'],
   },
   {
     what: 'the space below a quota includes what was written since the listing',
     file: UPKEEP,
-    edits: [[' - usage.bytesSince(writer.mark)', '']],
-    seenBy: [AHEAD, 'follow its listing'],
+    edits: [['usage.total() - this.#bytesAfter(writer)', 'usage.total()']],
+    seenBy: [SPACE, 'follow its listing'],
   },
 ];

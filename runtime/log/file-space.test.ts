@@ -1,0 +1,122 @@
+/** Tests the rule for a store's disk space, with a journal that only grows the file up to a quota. */
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { TangoError } from '../../common/tango-error.ts';
+import { Flight } from '../../shared-memory/flight.ts';
+import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import { clientOfLog } from '../testing/client-of-log.ts';
+import { EntryAppends } from './append-entry.ts';
+import { Deferred } from './deferred.ts';
+import type { SpaceUse } from './file-space.ts';
+import { clientOn, type LogClient } from './log-client.ts';
+import type { Procedure } from './procedure.ts';
+
+const test = suite('file space');
+const MIB = 2 ** 20;
+
+function run<T>(procedure: Procedure<T>): T {
+  for (let step = procedure.next(); ; step = procedure.next()) if (step.done) return step.value;
+}
+
+/** Returns two threads of a store whose reserve is 1 MiB. */
+function store(quota: number, checkpointBytes = 0) {
+  const first = clientOfLog(0, {
+    directory: 'none',
+    logBytes: Infinity,
+    storageUnits: 4,
+    replicas: 2,
+  });
+  const { memory, times } = first;
+  const { fileUsage, usage, threads } = memory;
+  const thread = threads.claim(1, 2);
+  const second = clientOn({ memory, thread, times, flight: new Flight(threads, thread) });
+  memory.sharedFile.open(-1, 1, 2 * MIB);
+  fileUsage.setCheckpointBytes(checkpointBytes);
+  first.allocateInFile = second.allocateInFile = function* (bytes) {
+    yield* [];
+    const end = Math.max(fileUsage.allocatedEnd(), usage.total() + first.space.pending + bytes);
+    fileUsage.setAllocatedEnd(Math.min(quota, end));
+    if (end > quota) fileUsage.setGrowthBytes(0);
+  };
+  threads.state = () => ThreadState.ALIVE;
+  return { first, second, memory };
+}
+
+function claim({ fileSpace }: LogClient, bytes: number, use: SpaceUse = 'change'): boolean {
+  return run(fileSpace.claim(bytes, use));
+}
+
+test('a change needs allocated space for itself, the next checkpoint and the reserve', () => {
+  const { first } = store(10 * MIB, 4 * MIB);
+  assert.equal([claim(first, 5 * MIB + 1), claim(first, 5 * MIB)], [false, true]);
+  assert.is(first.space.allocated(), 10 * MIB);
+});
+
+test('two threads cannot claim the same bytes', () => {
+  const { first, second } = store(10 * MIB);
+  assert.equal([claim(first, 5 * MIB), claim(second, 5 * MIB)], [true, false]);
+  first.fileSpace.release(5 * MIB);
+  assert.ok(claim(second, 5 * MIB));
+});
+
+test('the claim of a dead thread ends, also if another thread takes its index', () => {
+  const { first, second, memory } = store(10 * MIB);
+  const { flight, times } = second;
+  assert.ok(claim(second, 5 * MIB));
+  memory.threads.state = () => ThreadState.FREE;
+  assert.is(first.fileSpace.claimedBytes(), 0);
+  memory.threads.state = () => ThreadState.ALIVE;
+  clientOn({ memory, flight, times, thread: flight.thread });
+  assert.is(first.fileSpace.claimedBytes(), 0);
+});
+
+test('each use of the space leaves some for the next, down to the checkpoint after a clear()', () => {
+  const { first, memory } = store(4 * MIB, MIB);
+  const fill = (fits: () => boolean, bytes: number): void => {
+    assert.ok(fits());
+    do memory.usage.add(bytes, 0);
+    while (fits());
+  };
+  const fitsAs = (use: SpaceUse) => (): boolean => {
+    const isClaimed = claim(first, 1000, use);
+    if (isClaimed) first.fileSpace.release(1000);
+    return isClaimed;
+  };
+  fill(fitsAs('change'), 1000);
+  fill(fitsAs('deletion'), 1000);
+  fill(() => run(first.fileSpace.tryAllocateInternal(40_000)), 40_000);
+  fill(fitsAs('bulkRemoval'), 1000);
+  fill(() => run(first.fileSpace.tryAllocateInternal(1000)), 1000);
+  const internal = new EntryAppends(first).add(new Uint8Array(1000), [], 0, () => {});
+  assert.throws(() => run(internal), /too full/);
+});
+
+test('the fast paths get a notice once the space is no longer ample', () => {
+  const { first, memory } = store(Infinity);
+  run(first.fileSpace.allocate(MIB));
+  const notices = memory.threads.notices();
+  first.space.add(MIB / 2, 0);
+  assert.is(memory.threads.notices(), notices);
+  first.space.add(MIB / 2, 0);
+  assert.is.not(memory.threads.notices(), notices);
+});
+
+test('log.append leaves the space of the next checkpoint', () => {
+  const { first } = store(3 * MIB, MIB);
+  const outcomes = Array.from({ length: 30 }, () => new Deferred<number>());
+  for (const outcome of outcomes) first.append(new Uint8Array(50_000), [], false, outcome);
+  assert.equal(
+    outcomes.map((outcome) => (outcome.error as TangoError | undefined)?.code ?? outcome.take()),
+    outcomes.map((_, i) => (i < 20 ? i : 'ERR_DISK_FULL')),
+  );
+});
+
+test('a large store allocates its checkpoint step by step after it is opened', () => {
+  const { first, memory } = store(Infinity, 1000 * MIB);
+  memory.fileUsage.setOpened(0, MIB);
+  assert.ok(claim(first, 100) && first.space.allocated() < 2 * MIB);
+  memory.usage.add(MIB / 2, 0);
+  assert.ok(claim(first, 100) && first.space.allocated() > 1000 * MIB);
+});
+
+test.run();
