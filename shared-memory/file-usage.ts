@@ -2,7 +2,7 @@
  * The free space in a store's file, and the part of it that threads have claimed (runtime/log/file-space.ts).
  *
  *    0 +---------------------------------------------------------------+
- *      | the fields ALLOCATED_END to WANTED_END, 64 bits each          |
+ *      | the fields ALLOCATED_END to OPENED_LEFT, 64 bits each         |
  *   56 +---------------------------------------------------------------+
  *      | the claim of each thread, 32 bits each                        |
  *      +---------------------------------------------------------------+
@@ -10,11 +10,10 @@
 import type { ThreadIndex } from './thread-table.ts';
 import { LONG_BYTES, loadLong, storeLong, WORD_BYTES } from './words.ts';
 
-/** GROWTH holds 1 + the value of growthBytes(), or 0 if unknown. */
-const [ALLOCATED_END, GROWTH, QUOTA_SIZE, CHECKPOINT, OPENED_TOTAL, OPENED_LEFT] = [
-  0, 1, 2, 3, 4, 5,
-];
-const WANTED_END = 6;
+const [ALLOCATED_END, CAPACITY] = [0, 1];
+/** 1 + the value of growthBytes(), or 0 if unknown. */
+const GROWTH = 2;
+const [QUOTA_SIZE, CHECKPOINT, OPENED_TOTAL, OPENED_LEFT] = [3, 4, 5, 6];
 const FIELDS = 7;
 /** A thread stores 1 + its claim, or 0 if it has never written. A storage unit holds no more than this. */
 const CLAIM_MAX = 2 ** 32 - 2;
@@ -41,13 +40,13 @@ export class FileUsage {
     storeLong(this.#longs, ALLOCATED_END, Math.max(0, Math.floor(total)));
   }
 
-  /** Returns the value of allocatedEnd() up to which the file should grow in the background, or 0. */
-  wantedEnd(): number {
-    return loadLong(this.#longs, WANTED_END);
+  /** Returns the bytes of entries that the file could hold if it were empty, or Infinity if unknown. */
+  capacity(): number {
+    return loadLong(this.#longs, CAPACITY) || Number.POSITIVE_INFINITY;
   }
 
-  setWantedEnd(total: number): void {
-    storeLong(this.#longs, WANTED_END, Math.ceil(total));
+  setCapacity(bytes: number): void {
+    storeLong(this.#longs, CAPACITY, Number.isFinite(bytes) ? Math.ceil(bytes) : 0);
   }
 
   /** Returns how many more bytes of entries the file can hold if it grows, or Infinity if unknown. */

@@ -41,11 +41,6 @@ export const UNCLAIMED_BYTES_MAX = 64 * 1024;
  * data exceeds checkpointBytesMax(), and covers the changes for which #checkpointBytes() defers allocation.
  */
 const MARGIN_SEGMENTS = 2;
-/**
- * Once a thread has waited this often for the file to grow, the journal or the maintainer stays this many
- * segments ahead of it. That speeds up a load of large values with `durability: 'later'`.
- */
-const [BUSY_WAITS, AHEAD_SEGMENTS] = [3, 2];
 /** The first change after an open allocates up to this many bytes at once. */
 const IMMEDIATE_BYTES_MAX = 16 * 1024 * 1024;
 /** Space for the batches that opening and closing write, which no thread counts. */
@@ -82,8 +77,6 @@ export class FileSpace {
   #published = -1;
   /** The tail at which this thread last had the free space measured exactly. */
   #measuredAt = -1;
-  /** How often this thread has waited for the file to grow. */
-  #waits = 0;
   /** When claimOrWait() stops waiting. Consecutive calls share it, so that a queue waits only once. */
   #waitEndMs: number | undefined;
 
@@ -98,13 +91,13 @@ export class FileSpace {
   isAmple(): boolean {
     if (!this.isOn) return true;
     this.#publish();
-    return this.#checkAmple(this.ampleBytes());
+    return this.ampleBytes() <= this.#client.space.allocated();
   }
 
   /** Claims `bytes` if the space stays ample, and returns whether it has. */
   tryClaim(bytes: number): boolean {
     if (!this.isOn) return true;
-    return this.#tryClaimIf(bytes, () => this.#checkAmple(this.ampleBytes(bytes) - bytes));
+    return this.#tryClaimIf(bytes, () => this.ampleBytes(bytes));
   }
 
   /** Grows the file until the space is ample for a change of `bytes`, unless that is known not to fit. */
@@ -124,8 +117,7 @@ export class FileSpace {
     if (use === 'change') yield* this.allocate(bytes, deadline);
     const needed = (): number => (this.#isRejecting ? 0 : this.#neededBytes(bytes, use));
     while (yield* this.#tryAllocate(needed, deadline)) {
-      if (!this.#tryClaimIf(bytes, () => needed() - bytes <= this.#client.space.allocated()))
-        continue;
+      if (!this.#tryClaimIf(bytes, needed)) continue;
       this.#isChangeClaimed &&= use === 'change';
       return true;
     }
@@ -183,9 +175,7 @@ export class FileSpace {
 
   /** Called after the free space has decreased. Closes the fast paths once the space is no longer ample. */
   onSpaceUsed(): void {
-    if (this.#published < 0) return;
-    this.#publish();
-    if (this.ampleBytes() > this.#client.space.allocated()) this.#client.memory.threads.notice();
+    if (this.#published >= 0 && !this.isAmple()) this.#client.memory.threads.notice();
   }
 
   /** Called when an append on the slow path has ended. */
@@ -221,7 +211,7 @@ export class FileSpace {
   checkpointBytesMax(): number {
     if (!this.isOn) return Number.POSITIVE_INFINITY;
     const { space, memory } = this.#client;
-    const bytes = Math.max(0, space.total() - space.reserveBytes);
+    const bytes = Math.max(0, memory.fileUsage.capacity() - space.reserveBytes);
     return Math.max((bytes - memory.sharedFile.segmentBytes) / 2, bytes / 3);
   }
 
@@ -279,25 +269,12 @@ export class FileSpace {
     return Math.min(bytes, entryBytesMax) + (space.backlog() + this.#inFlight) / 2;
   }
 
-  /** Returns whether `ampleBytes` are allocated. If they are, a busy thread has more allocated meanwhile. */
-  #checkAmple(ampleBytes: number): boolean {
-    const { space, memory } = this.#client;
-    const allocated = space.allocated();
-    if (ampleBytes > allocated) return false;
-    if (this.#waits < BUSY_WAITS) return true;
-    const wanted = this.#withinLimit(ampleBytes + AHEAD_SEGMENTS * memory.sharedFile.segmentBytes);
-    if (wanted > allocated) memory.fileUsage.setWantedEnd(memory.usage.total() + wanted);
-    return true;
-  }
-
-  /**
-   * @param fits Must read the claims, which then include `bytes`, BEFORE the space: a thread counts its
-   *   entries, and THEN releases its claim.
-   */
-  #tryClaimIf(bytes: number, fits: () => boolean): boolean {
+  /** @param needed Counts `bytes` in addition to the claims. */
+  #tryClaimIf(bytes: number, needed: () => number): boolean {
     this.#claimed += bytes;
     this.#publish();
-    if (fits()) return true;
+    // Read the claims BEFORE the space: a thread counts its entries, and THEN releases its claim.
+    if (needed() - bytes <= this.#client.space.allocated()) return true;
     this.release(bytes);
     return false;
   }
@@ -323,7 +300,6 @@ export class FileSpace {
     const { space, memory } = this.#client;
     const mayGrow = (): boolean =>
       wanted() > space.allocated() && memory.fileUsage.growthBytes() > 0 && !this.#isRejecting;
-    if (mayGrow()) this.#waits++;
     while (mayGrow()) {
       yield* this.#client.allocateInFile(Math.ceil(wanted()), deadline);
       if (mayGrow()) yield* pause(POLL_MS);

@@ -61,15 +61,6 @@ export class FileUpkeep {
     }
   }
 
-  /** Returns the free bytes to allocate in the background: the reserve, or a busy thread's request. */
-  takeWantedBytes(): number {
-    const { memory, space } = this.#client;
-    const wanted = memory.fileUsage.wantedEnd() - memory.usage.total();
-    // A request counts only once, so that the file does not grow again after a vacuum.
-    memory.fileUsage.setWantedEnd(0);
-    return Math.max(space.reserveBytes, wanted);
-  }
-
   /** Call after a write has failed for lack of space. */
   onFull(writer: SegmentWriter): void {
     this.#measured.size = -1;
@@ -87,7 +78,9 @@ export class FileUpkeep {
     // Repeat if another thread has found a quota meanwhile, because its estimate may have been overwritten.
     for (let quotaSize = -1; quotaSize !== fileUsage.quotaSize(); ) {
       quotaSize = fileUsage.quotaSize();
-      fileUsage.setGrowthBytes(writer.freeBytes(this.#growthBytes(writer, quotaSize)) - allocated);
+      const growth = writer.freeBytes(this.#growthBytes(writer, quotaSize)) - allocated;
+      fileUsage.setGrowthBytes(growth);
+      fileUsage.setCapacity((writer.segments.count - 1) * writer.usableSegmentBytes + growth);
     }
     usage.setReclaimedTo(reclaimedTo);
   }
@@ -100,7 +93,9 @@ export class FileUpkeep {
 
   /** Returns how many more free segments than usual shrinking must retain, for the next checkpoint. */
   keptSegments(writer: SegmentWriter): number {
-    return Math.floor(this.#client.fileSpace.ampleBytes() / writer.usableSegmentBytes);
+    const { fileSpace, memory } = this.#client;
+    const bytes = Math.max(fileSpace.ampleBytes(), memory.fileUsage.checkpointBytes());
+    return Math.floor(bytes / writer.usableSegmentBytes);
   }
 
   /**

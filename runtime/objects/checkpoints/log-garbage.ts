@@ -12,8 +12,13 @@ import type { ObjectId } from '../records/record.ts';
 import { RecordAppender } from './record-appender.ts';
 import type { CheckpointContext } from './state-encoder.ts';
 
+/**
+ * A checkpoint is due when the garbage is this many times its cost. Checkpoints then add at most half to
+ * the bytes written, and a restart reads at most three times the data, or the data plus the minimum garbage.
+ */
+export const GARBAGE_PER_COST = 2;
 /** A checkpoint needs at least this much garbage: the smaller of a size and a share of the capacity. */
-const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
+export const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
 const GARBAGE_SHARE_MIN = 1 / 32;
 
 /** The last checkpoint that this thread has played. */

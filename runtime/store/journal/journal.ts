@@ -229,7 +229,7 @@ export class Journal implements Actor {
     steps.write(isClosed);
     try {
       const { reserveBytes } = this.#client.space;
-      this.#allocate(steps, reserveBytes);
+      this.#allocate(steps);
       if (isWorthShrinkingAtClose(writer.segments)) while (!steps.shrink(0, isClosed));
       steps.rearrange((_, calls) => releaseEnd(writer, calls, reserveBytes), isClosed);
     } catch {
@@ -335,7 +335,7 @@ export class Journal implements Actor {
     this.#seenMark = steps.writer.mark;
     sequencer.setRejectReason(0);
     this.#answer(SlotOutcome.OK, hasGrown);
-    if (hasWritten || this.#upkeep.isAtQuota) this.#allocate(steps, this.#upkeep.takeWantedBytes());
+    if (hasWritten || this.#upkeep.isAtQuota) this.#allocate(steps);
     steps.markDurable();
     const rearranges =
       this.#vacuum.hasRequests || (!hasGrown && this.#upkeep.isShrinkDue(steps.writer));
@@ -360,7 +360,7 @@ export class Journal implements Actor {
   }
 
   /** Adds one segment if fewer than `bytes` are free, and returns whether it did. */
-  #allocate(steps: JournalStep, bytes: number): boolean {
+  #allocate(steps: JournalStep, bytes = this.#client.space.reserveBytes): boolean {
     const hasGrown = this.#upkeep.tryGrow(steps.writer, bytes);
     this.#publishFreeSpace(steps);
     return hasGrown;

@@ -300,10 +300,7 @@ const IDLE_MEASURE_MS = 500;
 /** The most steps of shrinking in one round. Each of them holds the write lock for a few syncs. */
 const SHRINK_STEPS_MAX = 2;
 
-/**
- * Runs the upkeep of the file without the write lock, except for shrinking. It grows the file ahead of the
- * writers, so that they need not do so with the lock.
- */
+/** Runs the upkeep of the file without the write lock, except for shrinking. */
 class StoreSpace {
   readonly #client: LogClient;
   readonly #file: SharedFileClient;
@@ -364,17 +361,14 @@ class StoreSpace {
   }
 
   /**
-   * Grows the file in the background. While this process delays a trim, it also finds out whether the writers
+   * Keeps the reserve allocated. While this process delays a trim, it also finds out whether the writers
    * have met a quota, at which its pins have to give way (PendingTrims).
    */
   #grow(writer: SegmentWriter): SegmentWriter {
     const { segmentBytes } = writer;
-    const { memory, fileSpace } = this.#client;
+    const { memory, space, fileSpace } = this.#client;
     const delaysTrim = memory.sequencer.trimMark() < this.#file.cursor.last.trimMark;
-    const wanted = Math.max(
-      this.#upkeep.takeWantedBytes(),
-      delaysTrim ? fileSpace.nearlyFullBytes() : 0,
-    );
+    const wanted = delaysTrim ? fileSpace.nearlyFullBytes() : space.reserveBytes;
     const grow = (): void => this.#access.growTo(writer.bytes + segmentBytes);
     if (!this.#upkeep.tryGrow(writer, wanted, grow)) return writer;
     this.#listed = undefined;

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { extname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
+import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { canPreload, WriteShim } from './write-shim.ts';
@@ -77,6 +77,43 @@ for (const processes of [false, true]) {
       await tango.close();`;
     assert.equal(run(program, { processes }), ['40']);
   });
+
+  onlyIf(canPreload, quota)(
+    `${kind} accepts a burst of overwrites that is larger than the quota`,
+    () => {
+      const program = `setQuota(9);
+      const tango = await open(options);
+      const map = await tango.map('m');
+      await burst(220, (i) => map.set(i % 10, value));
+      console.log(await map.delete(0));
+      await tango.close();`;
+      assert.equal(run(program, { processes }), ['true']);
+    },
+  );
+
+  test(`${kind} drops its history for a large value`, () => {
+    const program = `setQuota(40);
+      const tango = await open(options);
+      const map = await tango.map('m');
+      for (let i = 0; i < 440; i++) await map.set(i % 20, value);
+      console.log(await outcome(map.set('large', Buffer.alloc(10_000_000))));
+      await tango.close();`;
+    assert.equal(run(program, { processes }), ['ok']);
+  });
+
+  for (const entryBytesMax of [50_000, 1_100_000]) {
+    test(`${kind} rejects log.append at the quota, until it is trimmed: ${entryBytesMax} bytes`, () => {
+      const program = `setQuota(16);
+        const tango = await open(options);
+        const append = () => outcome(tango.log.append(Buffer.alloc(${entryBytesMax})));
+        for (let round = 0; round < 2; round++) {
+          console.log(...new Set(await burst(${Math.ceil(2e7 / entryBytesMax)}, append)));
+          await tango.log.trimPrefix(await tango.log.tail());
+        }
+        await tango.close();`;
+      assert.equal(run(program, { processes, entryBytesMax }), Array(2).fill('ok ERR_DISK_FULL'));
+    });
+  }
 
   test(`${kind} stores the result of a job once the quota is raised`, () => {
     const program = `setQuota(12);
@@ -162,6 +199,18 @@ test("two processes leave space for each other's checkpoints", () => {
     console.log(map.size);
     await tango.close();`;
   assert.equal(run(program, { processes: true }), ['20', '20']);
+});
+
+test('a stalled feed of a process that only reads gives way at the quota', () => {
+  const program = `setQuota(24);
+    const [writer, reader] = [await open(options), await open(options)];
+    const map = await writer.map('m');
+    const feed = (await reader.map('m')).changes()[Symbol.asyncIterator]();
+    await Promise.all([feed.next(), map.set(0, value)]);
+    for (let i = 0; i < 1000; i++) await map.set(i % 60, value);
+    console.log(map.size);
+    await Promise.all([writer.close(), reader.close()]);`;
+  assert.equal(run(program, { processes: true }), ['60']);
 });
 
 quota.run();

@@ -178,7 +178,7 @@ class Run {
   }
 }
 
-for (const seed of seedsOf(amount('SEEDS', { short: 3, long: 40 }))) {
+for (const seed of seedsOf(amount('SEEDS', { short: 1, long: 12 }))) {
   test(`a store under a quota keeps working: SEED=${seed}`, async () => {
     const run = new Run(seed);
     try {

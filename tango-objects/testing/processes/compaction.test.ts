@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, linkSync, mkdirSync, statSync, symlinkSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { LogSpace } from '../../../runtime/log/log-space.ts';
+import { RecordAppender } from '../../../runtime/objects/checkpoints/record-appender.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
@@ -49,10 +49,13 @@ test('checkpoint() continues when the checkpoint of another process has failed',
   const [tango, other] = [await shared.open(PATIENT), await shared.open(PATIENT)];
   const map = await tango.map('map');
   await map.set('key', 1);
-  const { free } = LogSpace.prototype;
-  LogSpace.prototype.free = () => 0;
+  const { tryAllocate } = RecordAppender.prototype;
+  RecordAppender.prototype.tryAllocate = function* () {
+    yield* [];
+    return false;
+  };
   const failure = await failureOf(other.checkpoint());
-  LogSpace.prototype.free = free;
+  RecordAppender.prototype.tryAllocate = tryAllocate;
   assert.match(failure, 'ERR_DISK_FULL');
   assert.is(map.get('key'), 1);
   await within(WAIT_MS_MAX, 'the checkpoint', tango.checkpoint());

@@ -1,0 +1,64 @@
+/** Tests how much space a store's file takes, and how much of it counts as used after a restart. */
+import { equal, ok } from 'node:assert/strict';
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { OpenedLogs } from '../support/opened-logs.ts';
+
+const test = suite('file size');
+const logs = new OpenedLogs();
+const MIB = 2 ** 20;
+
+test.after.each(() => logs.close());
+
+for (const processes of [false, true]) {
+  test(`close() and vacuum() return the space for the next checkpoint: processes=${processes}`, async () => {
+    const options = { directory: temporaryDirectory(), processes };
+    const mebibytes = (): number => Math.floor(statSync(join(options.directory, 'log')).size / MIB);
+    let tango = await logs.openWithThreads(options);
+    await (await tango.map('m')).set('large', Buffer.alloc(2.5 * MIB));
+    ok(mebibytes() >= 8);
+    await tango.vacuum();
+    equal(mebibytes(), 6);
+    await tango.close();
+    tango = await logs.openWithThreads(options);
+    equal(mebibytes(), 6);
+    // The objects need their checkpoint even if they are not open.
+    await tango.log.append(Buffer.alloc(1));
+    ok(mebibytes() >= 8);
+    await tango.close();
+    equal(mebibytes(), 6);
+  });
+}
+
+/** Returns how many large entries fit in `logBytes`. Each is followed by `small` entries. */
+async function capacity(small: number, halfway?: 'restart' | 'join'): Promise<number> {
+  const options = { directory: temporaryDirectory(), logBytes: 4 * MIB, processes: small > 0 };
+  let tango = await logs.openWithThreads(options);
+  const payloads = [Buffer.alloc(65_536), ...Array(small).fill(Buffer.alloc(8))];
+  for (let count = 0; ; count++) {
+    if (count === 32 && halfway === 'restart') await tango.close();
+    if (count === 32 && halfway !== undefined) tango = await logs.openWithThreads(options);
+    const code = await tango.log.appendMany(payloads).then(
+      () => 'ok',
+      (error) => error.code,
+    );
+    if (code === 'ok') continue;
+    equal(code, 'ERR_LOG_FULL');
+    return count;
+  }
+}
+
+for (const [small, halfway] of [
+  [0, 'restart'],
+  [10, 'restart'],
+  [10, 'join'],
+] as const) {
+  test(`half-empty segments do not count as full after a ${halfway}: ${small + 1} batches each`, async () => {
+    const [steady, interrupted] = [await capacity(small), await capacity(small, halfway)];
+    ok(Math.abs(steady - interrupted) <= 1, `${steady}, ${interrupted}`);
+  });
+}
+
+test.run();
