@@ -2,8 +2,8 @@
  * The free space in a store's file, and the part of it that threads have claimed (runtime/log/file-space.ts).
  *
  *    0 +---------------------------------------------------------------+
- *      | the fields ALLOCATED_END to OPENED_LEFT, 64 bits each         |
- *   56 +---------------------------------------------------------------+
+ *      | the fields ALLOCATED_END to IS_COMPACTED, 64 bits each        |
+ *   64 +---------------------------------------------------------------+
  *      | the claim of each thread, 32 bits each                        |
  *      +---------------------------------------------------------------+
  */
@@ -13,8 +13,8 @@ import { LONG_BYTES, loadLong, storeLong, WORD_BYTES } from './words.ts';
 const [ALLOCATED_END, CAPACITY] = [0, 1];
 /** 1 + the value of growthBytes(), or 0 if unknown. */
 const GROWTH = 2;
-const [QUOTA_SIZE, CHECKPOINT, OPENED_TOTAL, OPENED_LEFT] = [3, 4, 5, 6];
-const FIELDS = 7;
+const [QUOTA_SIZE, CHECKPOINT, OPENED_TOTAL, OPENED_LEFT, IS_COMPACTED] = [3, 4, 5, 6, 7];
+const FIELDS = 8;
 /** A thread stores 1 + its claim, or 0 if it has never written. A storage unit holds no more than this. */
 const CLAIM_MAX = 2 ** 32 - 2;
 
@@ -76,6 +76,15 @@ export class FileUsage {
 
   setCheckpointBytes(bytes: number): void {
     storeLong(this.#longs, CHECKPOINT, Math.ceil(bytes));
+  }
+
+  /** Whether a thread of this process has opened objects, and trims the log when space is short. */
+  isCompacted(): boolean {
+    return loadLong(this.#longs, IS_COMPACTED) !== 0;
+  }
+
+  setCompacted(): void {
+    storeLong(this.#longs, IS_COMPACTED, 1);
   }
 
   /** Returns LogUsage.total(), and the unwritten bytes of the last segment, when the store was opened. */

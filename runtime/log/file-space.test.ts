@@ -103,6 +103,7 @@ test('the fast paths get a notice once the space is no longer ample', () => {
 
 test('log.append leaves the space of the next checkpoint', () => {
   const { first } = store(3 * MIB, MIB);
+  first.run = (procedure, completion) => completion.done(run(procedure));
   const outcomes = Array.from({ length: 30 }, () => new Deferred<number>());
   for (const outcome of outcomes) first.append(new Uint8Array(50_000), [], false, outcome);
   assert.equal(

@@ -23,7 +23,7 @@ import { type Procedure, pause } from './procedure.ts';
  */
 const RESERVE_SHARES = {
   change: 1,
-  partOfChange: 1 / 2,
+  accepted: 1 / 2,
   deletion: 1 / 4,
   checkpoint: 1 / 8,
   bulkRemoval: 1 / 16,
@@ -69,6 +69,8 @@ interface FileClient {
 export class FileSpace {
   /** Whether the log writes to a file. */
   readonly isOn: boolean;
+  /** Frees space for `log.append`, if this thread has objects open. */
+  compact: (() => Procedure<void>) | undefined;
   readonly #client: FileClient;
   #claimed = 0;
   /** False while the claim is for deletions, which may use the space of the next checkpoint. */
@@ -78,7 +80,7 @@ export class FileSpace {
   /** The tail at which this thread last had the free space measured exactly. */
   #measuredAt = -1;
   /** When claimOrWait() stops waiting. Consecutive calls share it, so that a queue waits only once. */
-  #waitEndMs: number | undefined;
+  #wait: { readonly trimMark: number; readonly endMs: number } | undefined;
 
   constructor(client: FileClient) {
     const { sizes, capabilities, fileUsage } = client.memory;
@@ -101,22 +103,22 @@ export class FileSpace {
   }
 
   /** Grows the file until the space is ample for a change of `bytes`, unless that is known not to fit. */
-  *allocate(bytes: number, deadline?: TimeLimit): Procedure<void> {
+  *allocate(bytes: number): Procedure<void> {
     if (!this.isOn) return;
     this.#publish();
     if (this.#neededBytes(bytes, 'change') > this.#client.space.free()) return;
-    yield* this.#grow(() => this.ampleBytes(bytes), deadline);
+    yield* this.#grow(() => this.ampleBytes(bytes));
   }
 
   /**
    * Claims `bytes`, and grows the file if necessary. Returns false if they do not fit. Returns true if the
    * disk rejects writes, because the append reports that. If it throws, nothing is claimed.
    */
-  *claim(bytes: number, use: SpaceUse, deadline?: TimeLimit): Procedure<boolean> {
+  *claim(bytes: number, use: SpaceUse): Procedure<boolean> {
     if (!this.isOn) return true;
-    if (use === 'change') yield* this.allocate(bytes, deadline);
+    if (use === 'change') yield* this.allocate(bytes);
     const needed = (): number => (this.#isRejecting ? 0 : this.#neededBytes(bytes, use));
-    while (yield* this.#tryAllocate(needed, deadline)) {
+    while (yield* this.#tryAllocate(needed)) {
       if (!this.#tryClaimIf(bytes, needed)) continue;
       this.#isChangeClaimed &&= use === 'change';
       return true;
@@ -125,18 +127,20 @@ export class FileSpace {
   }
 
   /** Like claim(), for `log.append`. Waits for space that is being freed, or else returns ERR_DISK_FULL. */
-  *claimOrWait(bytes: number, deadline?: TimeLimit): Procedure<TangoError | undefined> {
+  *claimOrWait(bytes: number): Procedure<TangoError | undefined> {
     if (this.tryClaim(bytes)) return undefined;
-    const { space, context } = this.#client;
+    const { space, context, memory } = this.#client;
     for (; ; yield* pause(POLL_MS)) {
       // Read this BEFORE the space, which may be freed at any moment.
-      const mayImprove = space.isReclaiming() || this.claimedBytes() > 0;
-      const isClaimed = yield* this.claim(bytes, 'change', deadline);
-      if (isClaimed || !mayImprove) this.#waitEndMs = undefined;
-      if (isClaimed) return undefined;
-      if (mayImprove && context.now() < (this.#waitEndMs ??= context.now() + SPACE_WAIT_MS_MAX))
-        continue;
-      return this.error('the entry', bytes, 'change', 'trim the log');
+      const mayImprove =
+        space.isReclaiming() || this.claimedBytes() > 0 || memory.fileUsage.isCompacted();
+      if (yield* this.claim(bytes, 'change')) return void (this.#wait = undefined);
+      const trimMark = memory.sequencer.trimMark();
+      const isNew = this.#wait?.trimMark !== trimMark;
+      if (isNew) this.#wait = { trimMark, endMs: context.now() + SPACE_WAIT_MS_MAX };
+      const mayWait = mayImprove && context.now() < (this.#wait?.endMs ?? 0);
+      if (isNew || mayWait) yield* this.compact?.() ?? [];
+      else return this.error('the entry', bytes, 'change', 'trim the log');
     }
   }
 
@@ -158,6 +162,13 @@ export class FileSpace {
    */
   *tryAllocateInternal(bytes: number, isPart = false): Procedure<boolean> {
     return !this.isOn || (yield* this.#tryAllocate(() => this.#internalBytes(bytes, isPart)));
+  }
+
+  /** Checks an accepted entry of `log.append` again, because other processes may have used its space. */
+  *confirm(bytes: number, deadline: TimeLimit): Procedure<void> {
+    if (yield* this.#tryAllocate(() => bytes + this.#keptBytes(bytes, 'accepted'), deadline))
+      return;
+    throw this.error('the entry', bytes, 'accepted', 'trim the log');
   }
 
   /** Whether tryAllocateInternal() would succeed without waiting. */
@@ -226,7 +237,7 @@ export class FileSpace {
 
   #internalBytes(bytes: number, isPart: boolean): number {
     if (isPart && this.#isChangeClaimed && this.#client.memory.capabilities.hasOtherProcesses)
-      return bytes + this.#keptBytes(bytes, 'partOfChange');
+      return bytes + this.#keptBytes(bytes, 'accepted');
     const isSmall = bytes <= SMALL_SHARE * this.#client.space.reserveBytes;
     const kept = this.#keptBytes(bytes, isSmall ? 'smallCheckpoint' : 'checkpoint');
     return bytes + this.#unusedBytes(bytes) + kept;
@@ -234,7 +245,7 @@ export class FileSpace {
 
   /** Returns the space that has to stay free after `bytes` of this use. */
   #keptBytes(bytes: number, use: SpaceUse): number {
-    const isChange = use === 'change' || use === 'partOfChange';
+    const isChange = use === 'change' || use === 'accepted';
     const checkpoint = isChange ? this.#withinLimit(this.#checkpointBytes(bytes)) : 0;
     return checkpoint + RESERVE_SHARES[use] * this.#client.space.reserveBytes;
   }
@@ -266,7 +277,7 @@ export class FileSpace {
     const { space, memory } = this.#client;
     const { entryBytesMax } = memory.sizes;
     if (entryBytesMax <= UNUSED_END_SHARE * memory.sharedFile.segmentBytes) return 0;
-    return Math.min(bytes, entryBytesMax) + (space.backlog() + this.#inFlight) / 2;
+    return Math.min(bytes, entryBytesMax) + (space.backlog() + space.inFlight) / 2;
   }
 
   /** @param needed Counts `bytes` in addition to the claims. */
@@ -296,7 +307,7 @@ export class FileSpace {
   }
 
   /** Grows the file until `wanted()` bytes are allocated, or until it cannot grow. */
-  *#grow(wanted: () => number, deadline: TimeLimit | undefined): Procedure<void> {
+  *#grow(wanted: () => number, deadline?: TimeLimit): Procedure<void> {
     const { space, memory } = this.#client;
     const mayGrow = (): boolean =>
       wanted() > space.allocated() && memory.fileUsage.growthBytes() > 0 && !this.#isRejecting;
@@ -308,14 +319,9 @@ export class FileSpace {
 
   #publish(): void {
     const { space, memory, flight } = this.#client;
-    const bytes = this.#claimed + Math.floor(this.#inFlight / space.flushBytes) * space.flushBytes;
+    const bytes = this.#claimed + Math.floor(space.inFlight / space.flushBytes) * space.flushBytes;
     if (bytes !== this.#published) memory.fileUsage.setClaim(flight.thread, bytes);
     this.#published = bytes;
-  }
-
-  /** The accepted entries that have no position yet. A shared store accepts a queued entry at its turn. */
-  get #inFlight(): number {
-    return this.#client.memory.capabilities.appendsLocally ? this.#client.space.inFlight : 0;
   }
 
   get #isRejecting(): boolean {

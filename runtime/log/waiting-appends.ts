@@ -4,16 +4,10 @@ import type { Completion } from './deferred.ts';
 import { UNCLAIMED_BYTES_MAX } from './file-space.ts';
 import type { AppendRequest, LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
-import type { Procedure } from './procedure.ts';
+import { type Procedure, pause } from './procedure.ts';
 import { Queue } from './queue.ts';
 
-interface AppendingClient extends LogAccess {
-  admits(
-    payload: Uint8Array,
-    streams: ArrayLike<number>,
-    completion: Completion<Position>,
-  ): boolean;
-}
+const POLL_MS = 1;
 
 interface WaitingAppend {
   readonly entry: AppendRequest;
@@ -22,15 +16,27 @@ interface WaitingAppend {
 }
 
 export class WaitingAppends {
-  readonly #client: AppendingClient;
+  readonly #client: LogAccess;
   readonly #queue = new Queue<WaitingAppend>();
   #isRunning = false;
+  /** How many entries have left the queue. */
+  #ended = 0;
   /** The bytes that this thread may append before it checks the space again. */
   #credit: number;
 
-  constructor(client: AppendingClient) {
+  constructor(client: LogAccess) {
     this.#client = client;
     this.#credit = client.fileSpace.isOn ? 0 : Number.POSITIVE_INFINITY;
+  }
+
+  get isEmpty(): boolean {
+    return !this.#isRunning;
+  }
+
+  /** Waits until the entries that are waiting now have been appended or rejected. */
+  *untilEarlierEnded(): Procedure<void> {
+    const end = this.#ended + this.#queue.length;
+    while (this.#isRunning && this.#ended < end) yield* pause(POLL_MS);
   }
 
   /** Returns true if an entry of `bytes` is known to fit. Otherwise, pass it to add(). */
@@ -50,15 +56,12 @@ export class WaitingAppends {
       const credit = Math.min(UNCLAIMED_BYTES_MAX, client.memory.sizes.entryBytesMax);
       return this.#append({ entry, completion, bytes }, credit);
     }
-    // A shared store has its own queue, because other processes use the space while an entry waits there.
-    if (client.upstream !== undefined) {
-      if (client.admits(payload, streams, completion)) client.upstream.append(entry, completion);
-      return;
-    }
     const copy = { ...entry, payload: new Uint8Array(payload), streams: Array.from(streams) };
     this.#queue.add({ entry: copy, completion, bytes });
     if (this.#isRunning) return;
     this.#isRunning = true;
+    // Close the fast path, so that no later change of an object overtakes the entry.
+    client.memory.threads.notice();
     const failed = (error: unknown): void => {
       this.#isRunning = false;
       for (const waiting of this.#queue.takeAll()) waiting.completion.failed(error);
@@ -71,6 +74,7 @@ export class WaitingAppends {
     for (let first = this.#queue.first; first !== undefined; first = this.#queue.first) {
       const error = yield* fileSpace.claimOrWait(first.bytes);
       this.#queue.take();
+      this.#ended++;
       if (error === undefined) this.#append(first, 0);
       else first.completion.failed(error);
     }

@@ -27,6 +27,12 @@ const POLL_MS = 1;
  */
 const CHECKPOINTS_MIN = 2.75;
 
+/**
+ * Without compaction, the data may never be measured, and counting the whole log would double the file. The
+ * data is assumed to have at most doubled, or grown by this much (durability.md#a-full-disk).
+ */
+const UNMEASURED_BYTES = 16 * 1024 * 1024;
+
 export type ChangeUse = Extract<SpaceUse, 'change' | 'deletion' | 'bulkRemoval'>;
 /** The bytes of an entry's changes for each use, and how much they add to the data. */
 export type SpaceNeeds = Record<ChangeUse | 'growth', number>;
@@ -220,15 +226,13 @@ export class Backpressure {
     return cost + Math.max(0, Math.min(cost, spare)) + space.reserveBytes;
   }
 
-  /**
-   * Estimates the size of the next checkpoint for all threads, and returns it. Without compaction, only the
-   * application's checkpoints measure the data.
-   */
+  /** Estimates the size of the next checkpoint for all threads, and returns it. */
   publishCheckpointBytes(): number {
     const { fileSpace, memory } = this.#context.client;
     const { isOn } = this.#compaction;
     if (!fileSpace.isOn) return isOn ? this.#garbage.costMax() : 0;
-    const bytes = isOn ? this.#garbage.costMax() : this.#garbage.cost();
+    const known = isOn ? Infinity : Math.max(this.#garbage.cost(), memory.usage.data().bytes);
+    const bytes = Math.min(this.#garbage.costMax(), known + Math.max(known, UNMEASURED_BYTES));
     memory.fileUsage.setCheckpointBytes(bytes);
     return bytes;
   }
@@ -241,7 +245,7 @@ export class Backpressure {
 
   /** In a store, a change also needs the space by which it enlarges the next checkpoint. */
   #withGrowth(bytes: number, growth: number): number {
-    return this.#context.client.fileSpace.isOn && this.#compaction.isOn ? bytes + growth : bytes;
+    return this.#context.client.fileSpace.isOn ? bytes + growth : bytes;
   }
 
   #isDiskTheCause(bytes: number): boolean {

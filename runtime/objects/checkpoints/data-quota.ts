@@ -48,8 +48,14 @@ const RETRY_MS = 10;
 
 interface QuotaContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
-  readonly compaction: Pick<Compaction, 'isOn' | 'backpressure' | 'isOverdue' | 'catchUp'>;
-  readonly hosted: { healthy(object: ObjectId): ObjectPlayer | undefined };
+  readonly compaction: Pick<
+    Compaction,
+    'isOn' | 'backpressure' | 'isOverdue' | 'catchUp' | 'runForSpace'
+  >;
+  readonly hosted: {
+    readonly byId: { readonly size: number };
+    healthy(object: ObjectId): ObjectPlayer | undefined;
+  };
   /** Returns the time against which entries expire. */
   now(): number;
 }
@@ -81,14 +87,16 @@ export class DataQuota {
 
   constructor(context: QuotaContext) {
     this.#context = context;
+    context.client.fileSpace.compact = () => this.#compactForAppend();
   }
 
   /**
    * Whether changes of `bytes` must pass rejectionsOf(), because the quota or the log's capacity is near, or
-   * a checkpoint is overdue.
+   * they have to wait for an overdue checkpoint or for earlier calls of `log.append`.
    */
   isNear(bytes: number): boolean {
     const { client, compaction } = this.#context;
+    if (!client.waitingAppends.isEmpty) return true;
     if (compaction.backpressure.lacksSpace(bytes) || compaction.isOverdue()) return true;
     if (!compaction.isOn) return false;
     const [data, max] = [client.memory.usage.data(), dataBytesMax(client)];
@@ -113,6 +121,7 @@ export class DataQuota {
   /** Waits until the log has space for the changes of one entry. Returns each rejected change's error. */
   *rejectionsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
     const { client, compaction } = this.#context;
+    yield* client.waitingAppends.untilEarlierEnded();
     yield* compaction.catchUp();
     const allBytes = changes.reduce((sum, { bytes }) => sum + bytes, BATCH_HEADER_BYTES);
     // Allocate FIRST, because a quota that this reveals lowers the data limit.
@@ -161,16 +170,29 @@ export class DataQuota {
 
   /** Claims the space. The next checkpoint's size is an estimate, so it may measure before it rejects. */
   *#spaceErrorsFor(needs: SpaceNeeds): Procedure<SpaceErrors> {
-    const { client, compaction } = this.#context;
+    const { compaction } = this.#context;
     const errors = yield* compaction.backpressure.errorsFor(needs);
-    if (!compaction.isOn || !isDiskFullError(needs.change > 0 ? errors.change : errors.deletion))
-      return errors;
-    const data = client.memory.usage.data();
-    if (!this.#mayBeTooHigh(data) && data.untrackedBytes <= TOLERANCE * client.space.capacity())
-      return errors;
+    if (!isDiskFullError(needs.change > 0 ? errors.change : errors.deletion)) return errors;
+    if (!this.#mayOverstateCheckpoint()) return errors;
     this.release();
     while (!(yield* this.#tryMeasure())) yield* pause(RETRY_MS);
     return yield* compaction.backpressure.errorsFor(needs);
+  }
+
+  /** The entries of `log.append` count as data until it is measured, and as history afterwards. */
+  *#compactForAppend(): Procedure<void> {
+    const { client, compaction, hosted, playback } = this.#context;
+    if (hosted.byId.size === 0) return;
+    yield* playback.playTo(client.tail());
+    if (this.#mayOverstateCheckpoint()) yield* this.#tryMeasure();
+    if (compaction.isOn) yield* compaction.runForSpace();
+    compaction.backpressure.publishCheckpointBytes();
+  }
+
+  #mayOverstateCheckpoint(): boolean {
+    const { memory, space } = this.#context.client;
+    const data = memory.usage.data();
+    return this.#mayBeTooHigh(data) || data.untrackedBytes > TOLERANCE * space.capacity();
   }
 
   *#growthsOf(changes: readonly Candidate[]): Procedure<Growth[]> {

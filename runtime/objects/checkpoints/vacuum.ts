@@ -120,8 +120,9 @@ class VacuumPass {
   *run(deletedBelow?: Position): Procedure<boolean> {
     const context = this.#context;
     const { client, playback, lowestHold } = context;
+    yield* this.#makeSpace();
     const start = client.tail();
-    yield* splitFile(client, start);
+    yield* beginSegment(client, start);
     // The new segment begins at or below this position.
     const split = client.tail();
     let [checkpoints, replaced, searchedTo, hasCopies] = [0, 0, start, false];
@@ -155,6 +156,23 @@ class VacuumPass {
     return hasCopies;
   }
 
+  /**
+   * On a nearly full disk, drops the history BEFORE a new segment takes the space of the next checkpoint.
+   * Throws ERR_DISK_FULL if no checkpoint fits.
+   */
+  *#makeSpace(): Procedure<void> {
+    const { client, playback } = this.#context;
+    const { fileUsage, sharedFile } = client.memory;
+    const bytes = fileUsage.checkpointBytes() + sharedFile.segmentBytes;
+    if (yield* client.fileSpace.tryAllocateInternal(bytes)) return;
+    yield* this.#compaction.writeCheckpoint();
+    const replaced = yield* replacedTo(client, playback.loader);
+    yield* this.rejectRawEntries(replaced);
+    yield* waitForFeeds(client, replaced);
+    yield* this.#compaction.history.forget(replaced);
+    for (const backoff = new Backoff(client); client.space.isReclaiming(); ) yield* backoff.pause();
+  }
+
   /** Throws ERR_UNSUPPORTED if an entry from `log.append` is below `end`. No checkpoint would preserve it. */
   *rejectRawEntries(end: Position): Procedure<void> {
     const { client } = this.#context;
@@ -171,6 +189,20 @@ class VacuumPass {
       throw new TangoError('ERR_UNSUPPORTED', `${text}; remove them with tango.forget() first`);
     }
     this.#checkedTo = Math.max(this.#checkedTo, end);
+  }
+}
+
+/**
+ * The rest of the current segment stays unused, so other changes must not count on it. If the claim fails,
+ * the changes that are accepted fit in the new segment.
+ */
+function* beginSegment(client: LogClient, position: Position): Procedure<void> {
+  const { segmentBytes } = client.memory.sharedFile;
+  const isClaimed = yield* client.fileSpace.claim(segmentBytes, 'deletion');
+  try {
+    yield* splitFile(client, position);
+  } finally {
+    if (isClaimed) client.fileSpace.release(segmentBytes);
   }
 }
 

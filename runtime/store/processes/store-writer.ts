@@ -187,7 +187,12 @@ export class StoreWriter {
       releaseEnd(writer, calls, reserveBytes);
       return true;
     };
-    if (this.rearrange(step) === undefined) this.rearrange(step);
+    try {
+      if (this.rearrange(step) === undefined) this.rearrange(step);
+    } catch (error) {
+      // A file that is longer than its last batch says is still a valid store.
+      if ((error as NodeJS.ErrnoException).syscall !== 'ftruncate') throw error;
+    }
   }
 
   /**

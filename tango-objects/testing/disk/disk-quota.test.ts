@@ -101,6 +101,33 @@ for (const processes of [false, true]) {
     assert.equal(run(program, { processes }), ['ok']);
   });
 
+  for (const call of ['append', 'appendSync']) {
+    test(`${kind} with objects drops its history for log.${call}`, () => {
+      const program = `setQuota(16);
+        const tango = await open(options);
+        const map = await tango.map('m');
+        await burst(20, (i) => map.set(i, value));
+        for (let i = 0; i < 800; i++) await tango.log.${call}(Buffer.from(value));
+        console.log(map.size);
+        await tango.close();`;
+      assert.equal(run(program, { processes }), ['20']);
+    });
+  }
+
+  for (const call of ['forget(await tango.checkpoint())', 'vacuum()']) {
+    test(`${kind} without compaction has space for ${call} at the quota`, () => {
+      const program = `setQuota(24);
+        const tango = await open(options);
+        const map = await tango.map('m');
+        let count = 0;
+        while ((await outcome(map.set(count % 60, value))) === 'ok') count++;
+        await tango.${call};
+        console.log(count > 250, await outcome(map.set(0, value)));
+        await tango.close();`;
+      assert.equal(run(program, { processes, compaction: false }), ['true ok']);
+    });
+  }
+
   for (const entryBytesMax of [50_000, 1_100_000]) {
     test(`${kind} rejects log.append at the quota, until it is trimmed: ${entryBytesMax} bytes`, () => {
       const program = `setQuota(16);
@@ -205,7 +232,8 @@ test('a stalled feed of a process that only reads gives way at the quota', () =>
   const program = `setQuota(24);
     const [writer, reader] = [await open(options), await open(options)];
     const map = await writer.map('m');
-    const feed = (await reader.map('m')).changes()[Symbol.asyncIterator]();
+    await reader.map('m');
+    const feed = reader.changes()[Symbol.asyncIterator]();
     await Promise.all([feed.next(), map.set(0, value)]);
     for (let i = 0; i < 1000; i++) await map.set(i % 60, value);
     console.log(map.size);

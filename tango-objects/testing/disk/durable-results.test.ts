@@ -222,7 +222,7 @@ durableResults(
     const options = { ...SMALL, directory: join(directory, 'own') };
     const tango = await logs.openWithThreads(options);
     const counter = await tango.counter('c');
-    const { writeLock, sequencer } = new LogMemory(tango.handle.buffers);
+    const { writeLock, sequencer, threads } = new LogMemory(tango.handle.buffers);
     await until('a change without a message', () => {
       const { received } = tango.stats().thread;
       const wasOffered = writeLock.isAvailable;
@@ -234,10 +234,13 @@ durableResults(
       writeLock.transfer(WriteLockState.FREE, WriteLockState.DROPPED),
     );
     const sum = counter.addSync(1);
-    await until('the write lock is free', () =>
-      writeLock.transfer(WriteLockState.FREE, WriteLockState.SYNC_FAILED),
-    );
-    assert.is(await codeAndOutcomeOf(() => counter.add(1)), 'ERR_DISK_FAILED unknown');
+    // Hold the lock until the change is accepted. The journal could otherwise see the failure first.
+    const [holder, tail] = [threads.incarnation(0), sequencer.tail()];
+    await until('the write lock is free', () => writeLock.transfer(WriteLockState.FREE, holder));
+    const outcome = codeAndOutcomeOf(() => counter.add(1));
+    await until('the change is accepted', () => sequencer.tail() > tail);
+    writeLock.transfer(holder, WriteLockState.SYNC_FAILED);
+    assert.is(await outcome, 'ERR_DISK_FAILED unknown');
     await tango.close();
     assert.is((await (await logs.openWithThreads(options)).counter('c')).value, sum);
   },
