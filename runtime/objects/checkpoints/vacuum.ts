@@ -166,10 +166,10 @@ class VacuumPass {
     const bytes = fileUsage.checkpointBytes() + sharedFile.segmentBytes;
     if (yield* client.fileSpace.tryAllocateInternal(bytes)) return;
     yield* this.#compaction.writeCheckpoint();
-    const replaced = yield* replacedTo(client, playback.loader);
-    yield* this.rejectRawEntries(replaced);
-    yield* waitForFeeds(client, replaced);
-    yield* this.#compaction.history.forget(replaced);
+    const end = yield* replacedTo(client, playback.loader);
+    yield* this.rejectRawEntries(end);
+    yield* waitForFeeds(client, end);
+    yield* this.#compaction.history.forget(end);
     for (const backoff = new Backoff(client); client.space.isReclaiming(); ) yield* backoff.pause();
   }
 
