@@ -16,13 +16,13 @@ for (const processes of [false, true]) {
   test(`close() and vacuum() return the space for the next checkpoint: processes=${processes}`, async () => {
     const options = { directory: temporaryDirectory(), processes };
     const mebibytes = (): number => Math.floor(statSync(join(options.directory, 'log')).size / MIB);
-    let tango = await logs.open(options);
+    let tango = await logs.openWithThreads(options);
     await (await tango.map('m')).set('large', Buffer.alloc(2.5 * MIB));
     ok(mebibytes() > 8);
     await tango.vacuum();
     ok(mebibytes() <= 8);
     await tango.close();
-    tango = await logs.open(options);
+    tango = await logs.openWithThreads(options);
     ok(mebibytes() <= 8);
     // The objects need their checkpoint even if they are not open.
     await tango.log.append(Buffer.alloc(1));
@@ -33,7 +33,7 @@ for (const processes of [false, true]) {
 }
 
 test('a change does not overtake an entry that waits for the file to grow', async () => {
-  const tango = await logs.open({ directory: temporaryDirectory(), entryBytesMax: MIB });
+  const tango = await logs.openWithThreads({ directory: temporaryDirectory(), entryBytesMax: MIB });
   const map = await tango.map('m');
   await map.set('marker', 0);
   const appended = tango.log.append(Buffer.alloc(MIB));
@@ -44,11 +44,11 @@ test('a change does not overtake an entry that waits for the file to grow', asyn
 /** Returns how many large entries fit in `logBytes`. Each is followed by `small` entries. */
 async function capacity(small: number, halfway?: 'restart' | 'join'): Promise<number> {
   const options = { directory: temporaryDirectory(), logBytes: 4 * MIB, processes: small > 0 };
-  let tango = await logs.open(options);
+  let tango = await logs.openWithThreads(options);
   const payloads = [Buffer.alloc(65_536), ...Array(small).fill(Buffer.alloc(8))];
   for (let count = 0; ; count++) {
     if (count === 32 && halfway === 'restart') await tango.close();
-    if (count === 32 && halfway !== undefined) tango = await logs.open(options);
+    if (count === 32 && halfway !== undefined) tango = await logs.openWithThreads(options);
     const code = await tango.log.appendMany(payloads).then(
       () => 'ok',
       (error) => error.code,
