@@ -56,7 +56,10 @@ export function openLight<T extends Tango>(
   // On a busy machine, a client may hold a token for longer than the default. Its position would then be
   // filled, but tests expect consecutive positions.
   if (options.link === 'mailbox') return openAs(Type, { holeFillMs: 2000, ...options });
-  return IS_LONG ? openAs(Type, options) : openInThread(Type, options);
+  // A log in this thread has no file, so nothing would allocate the space for a store's changes.
+  return IS_LONG || options.directory !== undefined
+    ? openAs(Type, options)
+    : openInThread(Type, options);
 }
 
 /**
