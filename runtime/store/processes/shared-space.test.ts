@@ -68,7 +68,8 @@ test('an estimate respects a quota that is found during its measurement', () => 
   const listed = thread.file.writer.listSegments();
   const freeBytes = listed.freeBytes.bind(listed);
   listed.freeBytes = (growthBytes) => {
-    fillTo(thread, LAST_SEGMENT);
+    // Only the call with the possible growth comes after the quota has been read.
+    if (growthBytes > 0) fillTo(thread, LAST_SEGMENT);
     return freeBytes(growthBytes);
   };
   new FileUpkeep(thread.client).publish(listed, 0);

@@ -3,10 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, linkSync, mkdirSync, statSync, symlinkSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { pause } from '../../../runtime/log/procedure.ts';
 import { RecordAppender } from '../../../runtime/objects/checkpoints/record-appender.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { within } from '../../../shared-memory/testing/within.ts';
+import { until, within } from '../../../shared-memory/testing/within.ts';
 import { failureOf, SharedDirectory, WAIT_MS_MAX } from './shared-directory.ts';
 
 const MIB = 2 ** 20;
@@ -59,6 +60,34 @@ test('checkpoint() continues when the checkpoint of another process has failed',
   assert.match(failure, 'ERR_DISK_FULL');
   assert.is(map.get('key'), 1);
   await within(WAIT_MS_MAX, 'the checkpoint', tango.checkpoint());
+});
+
+all('a checkpoint frees space although a change of another process spans its mark', async () => {
+  const options = { ...PATIENT, compaction: false } as const;
+  const [tango, other] = [await shared.open(options), await shared.open(options)];
+  const [map, otherMap] = [await tango.map('map'), await other.map('map')];
+  for (let i = 0; i < 10; i++) await map.set('key', i);
+  const firstPart = tango.log.tailSync();
+  let step = 'start';
+  const { inParts, states } = RecordAppender.prototype;
+  RecordAppender.prototype.inParts = function* (...args) {
+    RecordAppender.prototype.inParts = inParts;
+    const record = yield* this.inParts(...args);
+    for (step = 'parts'; step === 'parts'; ) yield* pause(1);
+    return record;
+  };
+  RecordAppender.prototype.states = function* (planned) {
+    RecordAppender.prototype.states = states;
+    for (step = 'mark'; step === 'mark'; ) yield* pause(1);
+    return yield* this.states(planned);
+  };
+  const large = 'x'.repeat(200_000);
+  const changed = otherMap.set('large', large).finally(() => (step = 'done'));
+  await until('the parts', () => step === 'parts');
+  const [covered] = await Promise.all([tango.checkpoint(), changed]);
+  await tango.forget(covered);
+  assert.is((await tango.log.read(firstPart - 1)).kind, 'trimmed');
+  assert.ok((await (await shared.open(options)).map('map')).get('large') === large);
 });
 
 for (const processes of [false, true]) {

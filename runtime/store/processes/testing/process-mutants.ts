@@ -359,4 +359,10 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     edits: [['usage.total() - this.#bytesAfter(writer)', 'usage.total()']],
     seenBy: [SPACE, 'follow its listing'],
   },
+  {
+    what: 'a checkpoint ignores what the changes of other processes require',
+    file: 'runtime/objects/checkpoints/checkpoint-run',
+    edits: [['client.sharedStore !== undefined', 'false']],
+    seenBy: ['tango-objects/testing/processes/compaction', 'spans its mark'],
+  },
 ];
