@@ -101,6 +101,19 @@ test('the fast paths get a notice once the space is no longer ample', () => {
   assert.is.not(memory.threads.notices(), notices);
 });
 
+test('a checkpoint replenishes only space that was allocated for it, and stops at a quota', () => {
+  const { first, memory } = store(24 * MIB, 8 * MIB);
+  const { fileSpace, space } = first;
+  run(fileSpace.replenish(8 * MIB));
+  assert.is(space.allocated(), 0);
+  run(fileSpace.allocate(0));
+  run(fileSpace.replenish(8 * MIB));
+  memory.usage.add(8 * MIB, 0);
+  assert.ok(fileSpace.isAmple());
+  run(fileSpace.replenish(8 * MIB));
+  assert.is(space.allocated(), 16 * MIB);
+});
+
 test('log.append leaves the space of the next checkpoint', () => {
   const { first } = store(3 * MIB, MIB);
   first.run = (procedure, completion) => completion.done(run(procedure));

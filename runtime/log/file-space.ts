@@ -164,6 +164,19 @@ export class FileSpace {
     return !this.isOn || (yield* this.#tryAllocate(() => this.#internalBytes(bytes, isPart)));
   }
 
+  /**
+   * Grows the file so that the space is still ample after a checkpoint of `bytes`, if possible. The next
+   * change would otherwise wait for all of that growth. Does nothing unless `bytes` are already allocated.
+   */
+  *replenish(bytes: number): Procedure<void> {
+    const { space, memory } = this.#client;
+    if (!this.isOn || bytes > space.allocated()) return;
+    const wanted = this.#withinLimit(bytes + this.ampleBytes());
+    // The end is fixed, so that a steady flow of changes cannot postpone the checkpoint.
+    const end = memory.usage.total() + wanted;
+    if (wanted <= space.free()) yield* this.#grow(() => end - memory.usage.total());
+  }
+
   /** Checks an accepted entry of `log.append` again, because other processes may have used its space. */
   *confirm(bytes: number, deadline: TimeLimit): Procedure<void> {
     if (yield* this.#tryAllocate(() => bytes + this.#keptBytes(bytes, 'accepted'), deadline))

@@ -87,8 +87,11 @@ export class CheckpointRun {
     this.#tools = tools;
   }
 
-  /** Writes the checkpoint, and returns the position that it covers (exclusive). Call it only once. */
-  *write(): Procedure<Position> {
+  /**
+   * Writes the checkpoint, and returns the position that it covers (exclusive). Call it only once.
+   * @param shrinksNext Set by a close or a vacuum, which then removes the free space from the file.
+   */
+  *write(shrinksNext: boolean): Procedure<Position> {
     const { client, playback, lowestHold } = this.#context;
     const { encoder, appender } = this.#tools;
     const { mark, covered, offered } = yield* this.#collect();
@@ -98,7 +101,9 @@ export class CheckpointRun {
     let summary = yield* abortedFrom(client, playback, { limit: held, covered, limitBefore });
     const offeredSizes = Array.from(offered.values(), ({ bytes }) => bytes);
     this.#publishSize([...encoder.sizes, ...offeredSizes], mark.usage);
-    yield* this.#checkSpace(appender.footprintOf(encoder.sizes));
+    const footprint = appender.footprintOf(encoder.sizes);
+    if (!shrinksNext) yield* client.fileSpace.replenish(footprint);
+    yield* this.#checkSpace(footprint);
     // Give up if another thread has taken over, since it writes the same states.
     const writer = client.memory.views.owner(AdvisoryLock.CHECKPOINT);
     if (writer !== client.incarnation) throw overtakenError(covered);

@@ -30,6 +30,18 @@ for (const processes of [false, true]) {
     await tango.close();
     ok(mebibytes() <= 8);
   });
+
+  test(`a checkpoint does not leave its growth to the next change: processes=${processes}`, async () => {
+    const directory = temporaryDirectory();
+    const tango = await logs.openWithThreads({ directory, processes });
+    const map = await tango.map('m');
+    await map.set('large', Buffer.alloc(6 * MIB));
+    for (let i = 0; i < 2; i++) await tango.checkpoint();
+    const before = statSync(join(directory, 'log')).size;
+    await map.set('small', 1);
+    const growth = statSync(join(directory, 'log')).size - before;
+    ok(growth <= 2 * MIB, `growth=${growth}`);
+  });
 }
 
 test('a change does not overtake an entry that waits for the file to grow', async () => {
