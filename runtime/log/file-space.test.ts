@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../common/tango-error.ts';
 import { Flight } from '../../shared-memory/flight.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
 import { EntryAppends } from './append-entry.ts';
@@ -19,10 +20,10 @@ function run<T>(procedure: Procedure<T>): T {
 }
 
 /** Returns two threads of a store whose reserve is 1 MiB. */
-function store(quota: number, checkpointBytes = 0) {
+function store(quota: number, checkpointBytes = 0, logBytes = Infinity) {
   const first = clientOfLog(0, {
     directory: 'none',
-    logBytes: Infinity,
+    logBytes,
     storageUnits: 4,
     replicas: 2,
   });
@@ -112,6 +113,14 @@ test('a checkpoint replenishes only space that was allocated for it, and stops a
   assert.ok(fileSpace.isAmple());
   run(fileSpace.replenish(8 * MIB));
   assert.is(space.allocated(), 16 * MIB);
+});
+
+test('a checkpoint does not grow a file of the maximum size, although the log has been trimmed', () => {
+  const { first, memory } = store(Infinity, 8 * MIB, 64 * MIB);
+  memory.fileUsage.setAllocatedEnd(9 * MIB);
+  memory.journalStats[JournalStat.FILE_BYTES] = 1.5 * first.space.limit;
+  run(first.fileSpace.replenish(8 * MIB));
+  assert.is(first.space.allocated(), 9 * MIB);
 });
 
 test('log.append leaves the space of the next checkpoint', () => {

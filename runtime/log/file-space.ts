@@ -13,6 +13,7 @@
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
+import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import { type LogSpace, OVERSHOOT } from './log-space.ts';
 import { type Procedure, pause } from './procedure.ts';
@@ -171,7 +172,10 @@ export class FileSpace {
   *replenish(bytes: number): Procedure<void> {
     const { space, memory } = this.#client;
     if (!this.isOn || bytes > space.allocated()) return;
-    const wanted = this.#withinLimit(bytes + this.ampleBytes());
+    // Go by the file's size, because trimmed entries occupy it until they are reclaimed.
+    const growthMax = OVERSHOOT * space.limit - memory.journalStats[JournalStat.FILE_BYTES];
+    const max = space.allocated() + (1 - UNUSED_END_SHARE) * growthMax;
+    const wanted = Math.min(bytes + this.ampleBytes(), max);
     // The end is fixed, so that a steady flow of changes cannot postpone the checkpoint.
     const end = memory.usage.total() + wanted;
     if (wanted <= space.free()) yield* this.#grow(() => end - memory.usage.total());

@@ -179,6 +179,22 @@ shrinking('stops under a steady workload, and resumes when the file is nearly em
   assert.is(count, 5);
 });
 
+shrinking('stops if each checkpoint regrows the file', () => {
+  const schedule = new ShrinkSchedule();
+  const [usedCount, kept] = [20, 24];
+  let [count, shrinks] = [0, 0];
+  for (let second = 0; second < 1000; second++) {
+    const isCheckpoint = second % 10 === 0;
+    if (isCheckpoint) count = 3 * usedCount;
+    const segments = { count, usedCount: isCheckpoint ? 2 * usedCount : usedCount };
+    if (!schedule.isDue(segments, 1000 * second, false, kept)) continue;
+    count = usedCount + 2 + kept;
+    schedule.finished({ count, usedCount });
+    shrinks++;
+  }
+  assert.is(shrinks, 2);
+});
+
 shrinking('is not needed to write a batch without entries on a full disk', () => {
   const { disk, model, run } = opened();
   const largest = entryWith(0, new Uint8Array(payloadFor(SHAPE.segmentBytes - BATCH_HEADER_BYTES)));

@@ -105,8 +105,8 @@ export class ShrinkSchedule {
    * in that state shrinks at once, because no process may live as long as the delay.
    */
   #sinceMs: number | undefined = Number.NEGATIVE_INFINITY;
-  /** If the file regrows to this many segments, the last shrink was premature. */
-  #regrownCount = Number.POSITIVE_INFINITY;
+  /** The segments in use after the last shrink. It was premature if the file regrows well beyond them. */
+  #usedAfterShrink = Number.POSITIVE_INFINITY;
 
   /**
    * Call at each step of the journal, or round of the maintainer. Returns whether to call shrinkStep().
@@ -115,8 +115,9 @@ export class ShrinkSchedule {
    */
   isDue(segments: SegmentCounts, nowMs: number, isAtQuota = false, kept = 0): boolean {
     if (this.isInProgress) return true;
-    if (segments.count - kept >= this.#regrownCount) {
-      this.#regrownCount = Number.POSITIVE_INFINITY;
+    const used = this.#usedAfterShrink;
+    if (segments.count - used >= Math.max(used, FREE_TOLERATED + kept)) {
+      this.#usedAfterShrink = Number.POSITIVE_INFINITY;
       this.#backOff();
     }
     this.#sinceMs = isWorthShrinking(segments, kept) ? (this.#sinceMs ?? nowMs) : undefined;
@@ -129,7 +130,7 @@ export class ShrinkSchedule {
 
   finished({ usedCount }: SegmentCounts): void {
     this.#end(false);
-    this.#regrownCount = Math.max(2 * usedCount, usedCount + FREE_TOLERATED);
+    this.#usedAfterShrink = usedCount;
   }
 
   failed(): void {
