@@ -73,6 +73,8 @@ export interface SimulatedLogOptions
 export interface DiskParts {
   /** Initializes the log from the store on disk. A client must then build the sequencer. */
   fill(memory: LogMemory): void;
+  /** Scales the space that a client keeps free to the size of the simulated segments. */
+  scale(client: LogClient): void;
   /** Lets the client with this memory read the store's file. */
   attach(memory: LogMemory, actor: ActorId): void;
   /** Creates the journal actor, each time the journal's thread is started. */
@@ -348,7 +350,9 @@ export class SimulatedLog extends TestLog {
       watched?.memory ?? (this.#options.sharesViews ? this.memory : new LogMemory(this.buffers));
     this.#options.kept?.attach(memory, id);
     const { flight, incarnation } = thread;
-    return this.newClient({ memory, incarnation, flight, link, paced });
+    const client = this.newClient({ memory, incarnation, flight, link, paced });
+    this.#options.kept?.scale(client);
+    return client;
   }
 
   #watchedMemory(id: ActorId, notes: MemoryListener): SimulatedMemory {

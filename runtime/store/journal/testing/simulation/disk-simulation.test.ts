@@ -1,4 +1,5 @@
 /** Runs the simulation of an on-disk log. SEED=n repeats one seed, and SEEDS=n sets the number of seeds. */
+import { ok } from 'node:assert/strict';
 import { suite } from 'uvu';
 import { runSeeds } from '../../../../../actors/simulation/simulate-seeds.ts';
 import { amount } from '../../../../../shared-memory/testing/amounts.ts';
@@ -7,6 +8,7 @@ import { simulateDiskHandOver, simulateDiskLog } from './disk-simulation.ts';
 
 const SEEDS = amount('SEEDS', { short: 15, long: 1500 });
 const HAND_OVER_SEEDS = amount('SEEDS', { short: 8, long: 500 });
+const SEEDS_FOR_RATES = 100;
 const HAPPENED = [
   'power lost',
   'process ended',
@@ -30,7 +32,11 @@ const simulation = suite('simulation of a log on disk');
 
 simulation(`upholds its guarantees in ${SEEDS} seeds`, () => {
   const run = { name: 'log on disk', count: SEEDS, file: import.meta.url, run: simulateDiskLog };
-  runSeeds(run).expectMarks(HAPPENED);
+  const report = runSeeds(run);
+  // If appends mostly wait, few runs end with unsynced entries, and the seeds test little.
+  const losses = report.marks.get('unacknowledged changes lost') ?? 0;
+  if (report.seeds >= SEEDS_FOR_RATES) ok(losses >= report.seeds / 3, `losses=${losses}`);
+  report.expectMarks(HAPPENED);
 });
 
 simulation(`upholds its guarantees during hand-overs in ${HAND_OVER_SEEDS} seeds`, () => {

@@ -89,16 +89,23 @@ export class LogDisk implements DiskParts {
     memory.file = new FileReader(memory, store.file);
   }
 
+  /** With the real reserve, the first append of a run would wait for hundreds of segments. */
+  scale({ space }: LogClient): void {
+    Object.assign(space, { reserveBytes: this.#shape.segmentBytes / 2 });
+  }
+
   attach(memory: LogMemory, actor: ActorId): void {
     assert(this.#file !== undefined, 'the log was filled');
     const { sequencer, usage, views } = memory;
     const world = this.#world;
     memory.file = new FileReader(memory, this.#file);
-    replace(
-      usage,
-      'bytesSince',
-      (since) => (position) => Number(since(position)) * this.byteWeight,
-    );
+    // The journal subtracts this count from the free bytes of the file, which have no weight.
+    if (actor !== JOURNAL)
+      replace(
+        usage,
+        'bytesSince',
+        (since) => (position) => Number(since(position)) * this.byteWeight,
+      );
     replace(
       usage,
       'positionBefore',
