@@ -248,7 +248,7 @@ function* writeChain(
         // At a later replica, the append has succeeded: another thread completed the entry, which was then
         // trimmed.
         if (!atHead) append.index++;
-        else if (!uncertain) return 'lost';
+        else if (!uncertain) return (yield* isInFile(client, append)) ? 'done' : 'lost';
         else if (client.isEvicted(position)) return yield* resolveOutcome(client, append, deadline);
         else throw unknownOutcomeError(append, 'the position was trimmed in the meantime');
         break;
@@ -301,6 +301,17 @@ function holdsEntryOf({ header }: AppendOperation, entry: LogEntry | undefined):
   if (entry === undefined || entry.kind === 'junk' || entry.kind === 'trimmed') return false;
   return (
     entry.writer.thread === header.writerThread && entry.writer.sequence === header.writerSequence
+  );
+}
+
+/**
+ * Returns whether the append's entry has been evicted from its position. The head then answers a duplicate of
+ * the request as if the position were trimmed.
+ */
+function* isInFile(client: LogAccess, append: AppendOperation): Procedure<boolean> {
+  const { position } = append.header;
+  return (
+    client.isEvicted(position) && holdsEntryOf(append, yield* abandonPosition(client, position))
   );
 }
 
