@@ -57,7 +57,14 @@ export class StoreMember {
     this.cursor = cursor;
     this.#parts = parts;
     this.#lock = parts.writeLock.newLock();
-    this.#writer = new StoreWriter({ store, cursor, memory, isCurrentFile: () => true, now });
+    this.#writer = new StoreWriter({
+      store,
+      cursor,
+      memory,
+      followsTrims: false,
+      isCurrentFile: () => true,
+      now,
+    });
   }
 
   /** See PageLock.isExcluded. */
@@ -194,7 +201,7 @@ export class StoreMember {
     const threads = isNewest ? firstIncarnation(process + 1) - 1 : last.threads;
     writer.begin();
     for (let i = isRecovered ? 0 : last.window; i > 0; i--) writer.batch.addAbsent(Absent.JUNK);
-    writer.write({ threads, hasNoTrims: last.hasNoTrims === true });
+    writer.write({ threads });
     if (!isRecovered) {
       writer.sync();
       upgradeFormat(store.file);

@@ -57,6 +57,8 @@ export interface WriterParts {
   readonly store: StoreFile;
   readonly cursor: BatchCursor;
   readonly memory: LogMemory;
+  /** Whether `memory` learns of every trim of a single position that the cursor passes. */
+  readonly followsTrims: boolean;
   readonly isCurrentFile: FileCheck;
   readonly now: () => number;
 }
@@ -128,7 +130,7 @@ export class StoreWriter {
     if (cursor.mark < memory.sequencer.tail()) throw new StoreReplaced();
     this.#releaseEnd();
     this.sync();
-    this.writeEmpty({ window: 0, hasNoTrims: cursor.last.hasNoTrims === true });
+    this.writeEmpty({ window: 0 });
     this.sync();
     this.health.markDurable(cursor.last.number);
   }
@@ -296,7 +298,7 @@ export class StoreWriter {
     offset = this.#parts.cursor.endOffset,
     bytesLeft = this.#parts.cursor.bytesLeft,
   ): void {
-    const { store, cursor, memory } = this.#parts;
+    const { store, cursor, memory, followsTrims } = this.#parts;
     const { last } = cursor;
     const { batch } = this;
     let unsynced = this.#unsynced();
@@ -322,7 +324,7 @@ export class StoreWriter {
       window: changes.window ?? this.#window,
       hasNoTrims:
         changes.hasNoTrims ??
-        (last.hasNoTrims === true || memory.sharedFile.trimsEnd() <= trimMark),
+        (last.hasNoTrims === true || (followsTrims && memory.sharedFile.trimsEnd() <= trimMark)),
       unsynced,
       isTrimForced: changes.isTrimForced ?? false,
     };

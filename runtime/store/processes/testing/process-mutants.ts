@@ -321,7 +321,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'a paused thread trusts its test of a lease',
     file: OTHER,
     edits: [['Math.abs(wallMs() - nowMs) < FROZEN_MS', 'true']],
-    seenBy: simulation(EARLY, 1),
+    seenBy: simulation(EARLY, 1968),
   },
   {
     what: 'a process keeps its sessions after its lease has expired',
@@ -340,6 +340,12 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     file: SPACE,
     edits: [[' && last.segments === seen.segments', '']],
     seenBy: [SPACE, 'has shrunk the file'],
+  },
+  {
+    what: 'a closing process denies the trims that it has not read',
+    file: MEMBER,
+    edits: [['followsTrims: false', 'followsTrims: true']],
+    seenBy: [REGRESSIONS, 'a trim survives'],
   },
   {
     what: 'an old listing clears the quota',

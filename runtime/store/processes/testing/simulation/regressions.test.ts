@@ -76,6 +76,23 @@ for (const failing of ['the trimming process', 'a reading process']) {
   });
 }
 
+regressions(
+  'a trim survives if a process that has not read it shrinks the file at its close',
+  () => {
+    const setup = newSetup(4096);
+    const [trimming, behind] = [opened(setup), opened(setup)];
+    const { file } = trimming.threads[1];
+    const position = appendIn(trimming);
+    for (let i = 0; i < 5; i++) assert.ok(file.allocate(Infinity).next().done);
+    assert.ok(file.trimOne(position).next().done);
+    for (const process of [trimming, behind]) {
+      process.close();
+      process.kill();
+    }
+    assert.is(contentAt(opened(setup).threads[1].client, position)[0], TRIMMED);
+  },
+);
+
 for (const finder of ['has read it', 'has not read it']) {
   regressions(`no process joins over a damaged batch if the maintainer ${finder}`, () => {
     const setup = newSetup(4096);
