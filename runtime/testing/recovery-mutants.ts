@@ -335,4 +335,11 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
       'an empty stream checkpoint from an earlier version hides no streams',
     ],
   },
+  {
+    // Only an actor thread runs this code, so the mutant also shows that such a thread loads the edits.
+    what: 'an actor thread is ready before the monitor watches it',
+    file: 'actors/actor-thread',
+    edits: [['async () => watched', 'async () => {}']],
+    seenBy: ['runtime/recovery/monitor', /no monitor listens yet/],
+  },
 ];

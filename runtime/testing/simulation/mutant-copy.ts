@@ -1,18 +1,11 @@
 /** Mutation testing: breaks one rule in a copy of the compiled sources and checks that a test catches it. */
 import { spawn } from 'node:child_process';
-import {
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, extname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { transformSync } from 'esbuild';
 import { IS_LONG, isInSample, onlyIf, SHARE } from '../../../shared-memory/testing/amounts.ts';
 import { LoadAwareDeadline } from '../../../shared-memory/testing/load-aware-deadline.ts';
 
@@ -48,6 +41,11 @@ export interface Mutant extends Mutation {
 }
 
 const PARTS = ['common', 'shared-memory', 'actors', 'runtime', 'tango-objects'];
+/**
+ * The build replaces these modules with loaders of the bundle, so the copy compiles them again and has no
+ * bundle. A thread with unedited code would hide a mutant whenever it wins a race to do the same work.
+ */
+const THREAD_ENTRIES = ['runtime/log-worker', 'tango-objects/pool/pool-worker'];
 const EXTENSION = extname(import.meta.url);
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** Worker threads in tests import the package by name. This manifest resolves the name to the edited copy. */
@@ -73,11 +71,11 @@ class MutantCopy {
     writeFileSync(join(this.#folder, 'package.json'), PACKAGE);
     writeFileSync(join(this.#folder, 'index.js'), INDEX);
     const wanted = (path: string): boolean => !/\.(?:d\.ts|map)$/.test(path);
-    // Actor threads load their code from the bundles in `joined`, which are not edited.
-    const joined = existsSync(join(ROOT, 'joined')) ? ['joined'] : [];
-    for (const part of [...PARTS, ...joined]) {
+    for (const part of PARTS) {
       cpSync(join(ROOT, part), join(this.#folder, part), { recursive: true, filter: wanted });
     }
+    for (const entry of THREAD_ENTRIES)
+      writeFileSync(join(this.#folder, `${entry}.js`), compile(join(root, `${entry}.ts`)));
   }
 
   close(): void {
@@ -103,6 +101,12 @@ class MutantCopy {
     if (!this.#before.has(path)) this.#before.set(path, text);
     writeFileSync(path, edited(name, text, edits));
   }
+}
+
+/** Returns the JavaScript of a source file. */
+function compile(path: string): string {
+  const source = readFileSync(path, 'utf8').replaceAll(".ts'", ".js'");
+  return transformSync(source, { loader: 'ts' }).code;
 }
 
 /** Applies the edits to a module's text. Throws if a text is missing or ambiguous. */
