@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TimeSlice } from '../../../runtime/log/time-slices.ts';
 import { Playback } from '../../../runtime/objects/playback/playback.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
@@ -304,8 +305,8 @@ for (const place of LOCATIONS) {
   });
 }
 
-async function inMemory() {
-  const other = await logs.openWithThreads();
+async function inMemory(options?: OpenOptions) {
+  const other = await logs.openWithThreads(options);
   const tango = logs.add(await attach(other.handle, { link: 'mailbox' }));
   const [map, foreign] = [await tango.map('map'), await other.map('map')];
   return { tango, map, foreign };
@@ -327,7 +328,8 @@ inLongRun(test)(
 );
 
 inLongRun(test)('later transactions see a retry that has not been played', async () => {
-  const { tango, map, foreign } = await inMemory();
+  // The large changes would start a checkpoint, which may play the retry.
+  const { tango, map, foreign } = await inMemory({ compaction: false });
   const retried: Body = (run) => {
     // The retry reads nothing, so it needs no verdict. A large change prevents playback within the append.
     if (run === 1) map.setSync('a', map.has('x'));
