@@ -6,7 +6,8 @@ import type { MapAccess } from './map-access.ts';
 
 export type LevelAccess = MapAccess<string, Buffer, TangoSortedMap<string, Buffer>>;
 type Bounds = RangeOptions<string>;
-type Entries = Pick<RangeIterator<string, Buffer>, 'next' | 'seek'>;
+/** With `cacheBytes`, a range keeps its table in the file until it has ended or is disposed of. */
+type Entries = Pick<RangeIterator<string, Buffer>, 'next' | 'seek'> & Partial<Disposable>;
 
 export interface ReadOptions {
   readonly snapshot?: LevelSnapshot;
@@ -87,6 +88,10 @@ export class LevelIterator<Database> extends level.AbstractIterator<Database, Bu
     this.#target = keyOf(target);
     this.#isOutside = !isWithin(this.#target, this.#bounds);
   }
+
+  protected async _close(): Promise<void> {
+    if (!(this.#entries instanceof Promise)) this.#entries[Symbol.dispose]?.();
+  }
 }
 
 /**
@@ -131,16 +136,25 @@ const Snapshot: new (options: object) => level.AbstractSnapshot = level.Abstract
 export class LevelSnapshot extends Snapshot {
   readonly #ascending: Entries;
   readonly #descending: Entries;
+  /** This range is never read, so it keeps the table even if both other ranges have ended. */
+  readonly #unread: Entries;
 
   /** In a cluster this blocks for a round trip, because an async snapshot could include later writes. */
   constructor({ map, log }: LevelAccess, options: object) {
-    const [ascending, descending] = log.transactSync(() => [
+    const [ascending, descending, unread] = log.transactSync(() => [
       map.range(),
       map.range({ reverse: true }),
+      map.range(),
     ]);
     super(options);
     this.#ascending = ascending;
     this.#descending = descending;
+    this.#unread = unread;
+  }
+
+  protected async _close(): Promise<void> {
+    for (const range of [this.#ascending, this.#descending, this.#unread])
+      range[Symbol.dispose]?.();
   }
 
   get(key: string): Buffer | undefined {

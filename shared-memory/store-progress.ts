@@ -12,7 +12,7 @@
 import { LONG_BYTES, loadLong, raiseLong, storeLong, WORD_BYTES } from './words.ts';
 
 const [CURSOR, DURABLE_BATCH, TRIM_MARK, RETAINED_FROM, DIRECTORY_END] = [0, 8, 9, 10, 11];
-const [FAILED_SYNCS, HAS_SYNC_FAILED, UNRECORDED_PROCESS] = [12, 13, 14];
+const [FAILED_SYNCS, HAS_SYNC_FAILED, UNRECORDED_PROCESS, VACUUM_MARK] = [12, 13, 14, 15];
 const LONGS = 16;
 
 export function allocateStoreProgress(): SharedArrayBuffer {
@@ -88,6 +88,15 @@ export class StoreProgress {
   /** Call it BEFORE the tail passes the batch that records the mark. */
   raiseTrimMark(position: number): void {
     raiseLong(this.#longs, TRIM_MARK, position);
+  }
+
+  /** Returns the position below which a vacuum of any process removes the log, in spite of iterators. */
+  vacuumMark(): number {
+    return loadLong(this.#longs, VACUUM_MARK);
+  }
+
+  raiseVacuumMark(position: number): void {
+    raiseLong(this.#longs, VACUUM_MARK, position);
   }
 
   /** Returns the lowest position that any process may still read. Segments below it can be reused. */

@@ -149,7 +149,7 @@ class VacuumPass {
           backoff = new Backoff(client);
         }
       }
-      yield* this.#compaction.history.forget(replaced);
+      yield* this.#trim(replaced);
       if ((yield* tryEraseFile(client, start)) && lowestPin(client, PinKind.COPY) >= start) break;
     }
     yield* searchForCopies();
@@ -169,8 +169,14 @@ class VacuumPass {
     const end = yield* replacedTo(client, playback.loader);
     yield* this.rejectRawEntries(end);
     yield* waitForFeeds(client, end);
-    yield* this.#compaction.history.forget(end);
+    yield* this.#trim(end);
     for (const backoff = new Backoff(client); client.space.isReclaiming(); ) yield* backoff.pause();
+  }
+
+  *#trim(position: Position): Procedure<void> {
+    // Other processes would otherwise defer the trim for their iterators.
+    this.#context.client.memory.storeProgress?.raiseVacuumMark(position);
+    yield* this.#compaction.history.forget(position);
   }
 
   /** Throws ERR_UNSUPPORTED if an entry from `log.append` is below `end`. No checkpoint would preserve it. */

@@ -68,6 +68,8 @@ export interface ProcessRecord {
   readonly leaseMs: number;
   /** The process no longer reads positions below this mark. */
   readonly trimMark: number;
+  /** See StoreProgress.vacuumMark(). Absent before the first vacuum. */
+  readonly vacuumMark?: number | undefined;
   /** Whether a thread of the process has been holding the write lock for long. */
   readonly blocksWriters: boolean;
   readonly threads?: LivenessReport | undefined;

@@ -72,6 +72,10 @@ export class ProcessLiveness {
     return this.#observations.get(process)?.record?.threads;
   }
 
+  vacuumMarkOf(process: number): number {
+    return this.#observations.get(process)?.record?.vacuumMark ?? 0;
+  }
+
   /** Returns the lowest position that a process may still read, according to what stateOf() has read. */
   trimMarkOf(process: number): number {
     const { record, seenMs = Infinity } = this.#observations.get(process) ?? {};

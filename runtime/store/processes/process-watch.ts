@@ -149,6 +149,7 @@ export class ProcessWatch {
       if (state !== 'alive') continue;
       alive.set(number, this.#liveness.threadsOf(number));
       retainedFrom = Math.min(retainedFrom, this.#liveness.trimMarkOf(number));
+      this.#progress.raiseVacuumMark(this.#liveness.vacuumMarkOf(number));
     }
     this.#progress.setRetainedFrom(retainedFrom);
     const text = JSON.stringify([newest, ...alive]);
@@ -175,6 +176,7 @@ export class ProcessWatch {
     if (isSame && nowMs < before.heartbeatMs + intervalMsOf(sessionTimeoutMs) / 2) return before;
     const record = {
       ...recordOf(access, this.#location, sessionTimeoutMs, trimMark),
+      vacuumMark: this.#progress.vacuumMark() || undefined,
       blocksWriters,
       threads,
     };
