@@ -18,6 +18,16 @@ export const COMMITTED: RecordOutcome = { committed: true, results: [] };
 export const ABORTED: RecordOutcome = { committed: false };
 export const RETURNED_TRUE: RecordOutcome = { committed: true, results: [true] };
 
+/** Stands for the result of a change of this thread that a failed or removed view has not applied. */
+export class MissingResult {
+  /** Undefined if the view was removed. */
+  readonly failure: Error | undefined;
+
+  constructor(failure: Error | undefined) {
+    this.failure = failure;
+  }
+}
+
 /** Returns what apply() returned for a plain change, and undefined for any other outcome. */
 export function resultOf(outcome: RecordOutcome | undefined): unknown {
   return outcome?.committed ? outcome.results[0] : undefined;
