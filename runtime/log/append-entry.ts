@@ -91,26 +91,42 @@ export class EntryAppends {
   }
 }
 
-function appendCopy(
+/** The error of appendCopy() if the data that an entry repeats has been trimmed. */
+export class OutdatedCopyError extends TangoError {
+  constructor(position: Position) {
+    const text = `a newer checkpoint has replaced the data that was being copied: position=${position}`;
+    super('ERR_TRIMMED', text, { position });
+  }
+}
+
+/**
+ * Like LogClient.appendChecked(), for an entry that may repeat the data at `copiedAt`. Fails with an
+ * OutdatedCopyError once that position is trimmed (protocol.md#vacuum).
+ */
+export function appendCopy(
   client: LogAccess,
   entry: AppendRequest,
   copiedAt: Position,
-  { done, failed }: Completion<Position>,
+  caller: Completion<Position>,
+  checkOther?: () => void,
 ): void {
   const { sequencer, storeProgress } = client.memory;
   const check = (): void => {
-    if (Math.max(sequencer.trimMark(), storeProgress?.trimMark() ?? 0) <= copiedAt) return;
-    const text = `a newer checkpoint has replaced the data that was being copied: position=${copiedAt}`;
-    throw new TangoError('ERR_TRIMMED', text, { position: copiedAt });
+    checkOther?.();
+    if (Math.max(sequencer.trimMark(), storeProgress?.trimMark() ?? 0) > copiedAt)
+      throw new OutdatedCopyError(copiedAt);
   };
   const pins = pinsOf(client)?.copies;
-  const unpinning =
-    <T>(settle: (result: T) => void) =>
-    (result: T): void => {
+  const completion: Completion<Position> = {
+    done: (position) => {
       pins?.remove(copiedAt);
-      settle(result);
-    };
-  const completion = { done: unpinning(done), failed: unpinning(failed) };
+      caller.done(position);
+    },
+    failed: (error) => {
+      pins?.remove(copiedAt);
+      caller.failed(error);
+    },
+  };
   // Pin BEFORE the check. A vacuum trims first and reads the pins afterwards, so one side sees the other.
   pins?.add(copiedAt);
   try {

@@ -7,6 +7,7 @@ import type { Playback } from '../playback/playback.ts';
 import type { LogClient, Procedure } from '../records/log.ts';
 import { type Commit, RecordKind, streamOf } from '../records/record.ts';
 import { updateOf } from '../records/record-writer.ts';
+import { unlessTrimmed } from '../records/trimmed-range.ts';
 import type { Sessions } from '../sessions/sessions.ts';
 import { RecordAppender } from './record-appender.ts';
 
@@ -20,7 +21,6 @@ const ABORTS_MAX = 8;
  * the tail, and is left there.
  */
 export function* expireDue(client: LogClient, playback: Playback, now: number): Procedure<boolean> {
-  const appender = new RecordAppender(client);
   let wasDue = false;
   for (const [object, player] of [...playback.players]) {
     for (let aborts = 0; aborts < ABORTS_MAX && (player.nextDeadline?.() ?? Infinity) <= now; ) {
@@ -39,7 +39,9 @@ export function* expireDue(client: LogClient, playback: Playback, now: number): 
         updates,
       };
       const growth = updates.reduce((sum, update) => sum + (player.growthOf?.(update) ?? 0), 0);
-      yield* appender.record(commit, [streamOf(object)]);
+      // The commit repeats keys, which a vacuum may erase meanwhile.
+      const appender = new RecordAppender(client, commit.snapshot);
+      yield* unlessTrimmed(appender.record(commit, [streamOf(object)]));
       yield* playback.playTo(client.tail());
       const hasShrunk = (player.count?.() ?? 0) < count;
       // The count also reflects concurrent additions, and a job can outlive its result.
