@@ -51,7 +51,7 @@ function unpackStore(): string {
   return directory;
 }
 
-async function checkMaps(tango: Tango): Promise<void> {
+async function checkMaps(tango: Tango, isOriginal: boolean): Promise<void> {
   let calls = 0;
   function counted<Value>(value: Value): Value {
     calls++;
@@ -65,7 +65,8 @@ async function checkMaps(tango: Tango): Promise<void> {
   };
   checkMap(await tango.map<string, Row>('map', { indexes }), INSERTED);
   checkMap(await tango.sortedMap<string, Row>('sorted', { indexes }), SORTED);
-  assert.ok(calls < ROWS / 2, `the indexes are loaded instead of rebuilt: calls=${calls}`);
+  // The original indexes have no checksum of their functions.
+  assert.is(calls >= ROWS / 2, isOriginal, `the indexes are rebuilt once: calls=${calls}`);
 }
 
 function checkMap(
@@ -110,7 +111,7 @@ for (const options of [{}, { processes: true, cacheBytes: 2 ** 20 }]) {
     // Open the original store first, then reopen it from the checkpoint that this version wrote.
     for (const isOriginal of [true, false]) {
       await using tango = await open({ directory, ...options });
-      await checkMaps(tango);
+      await checkMaps(tango, isOriginal);
       await checkJobsAndNodes(tango);
       if (isOriginal) await tango.checkpoint();
     }
