@@ -52,7 +52,7 @@ export async function openReadOnly<T extends { close(): Promise<void> }>(
 
 /** Opens the store's file, and validates the options as a writer would. */
 function openStore(directory: string, given: OpenOptions): ReadOnlyStore {
-  const store = new ReadOnlyStore(directory);
+  const store = new ReadOnlyStore(directory, { retriesReads: true });
   try {
     checkOpenOptions(withRecordedSizes(given, store.shape));
     checkNotMoved(new DiskFolder(store.directory), store.directory);

@@ -30,8 +30,9 @@ export class DeferredResult {
     this.#reload = reload;
   }
 
+  /** Only the first call has an effect. */
   resolve(value: unknown): void {
-    this.#result = { value };
+    this.#result ??= { value };
   }
 
   /** May block. Throws ERR_TRIMMED if the view was reloaded from a checkpoint that includes the change. */

@@ -138,6 +138,8 @@ export class CheckpointRun {
   *#collect(): Procedure<Collected> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const collected = yield* this.#tryCollect(attempt === 0);
+      const { diskFailure } = this.#tools.encoder;
+      if (diskFailure !== undefined && attempt > 0) throw diskFailure;
       if (!this.#isComplete(collected)) continue;
       const offeredSizes = Array.from(collected.offered.values(), ({ bytes }) => bytes);
       const otherBytes = dataBytesOf(offeredSizes, this.#relocated);

@@ -25,6 +25,9 @@ export function readOnlyBinding(
   const { id, name, time } = binding;
   /** No entry of the view becomes due before this time. */
   let nextDeadline = Number.NEGATIVE_INFINITY;
+  let table: ObjectPlayer['table'];
+  /** The table in the file at that time. A reload replaces it, and brings the deleted entries back. */
+  let file: unknown;
   const throwReadOnly = (): never => {
     openState.check();
     throw readOnlyError(HIDDEN_TYPES.has(name) ? undefined : name);
@@ -33,6 +36,7 @@ export function readOnlyBinding(
     ...binding,
     read: (key) => {
       binding.read(key);
+      if (table?.file !== file) nextDeadline = Number.NEGATIVE_INFINITY;
       if (nextDeadline === Number.POSITIVE_INFINITY || time === undefined) return;
       // In a transaction the time is fixed, so only its first read of the view deletes anything.
       const now = time.now();
@@ -41,6 +45,7 @@ export function readOnlyBinding(
       const player = playback.players.get(id) as ObjectPlayer | undefined;
       if (player === undefined) return;
       while (deleteSomeDue(player, now, playback.position));
+      [table, file] = [player.table, player.table?.file];
       nextDeadline = player.nextDeadline?.() ?? Number.POSITIVE_INFINITY;
     },
     change: () => timeSliced(new Promise<never>(throwReadOnly)),

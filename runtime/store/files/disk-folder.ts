@@ -13,6 +13,7 @@ import {
   type Folder,
   type OpenFile,
   type ReadableFile,
+  ReadError,
   STORE_NAME,
   type StoreFolder,
 } from './file-system.ts';
@@ -251,9 +252,7 @@ function whileOpen(descriptor: () => number, call: () => number): number {
   }
   // EBADF occurs if the owning thread was terminated, which closes its descriptors.
   if (descriptor() < 0 || codeOf(cause) === 'EBADF') throw closedError();
-  throw new TangoError('ERR_DISK_FAILED', `the store cannot be read: ${(cause as Error).message}`, {
-    cause,
-  });
+  throw new ReadError(cause);
 }
 
 /** Returns the free bytes of the directory's file system, or Infinity if unknown. */

@@ -3,6 +3,7 @@
  * block. A call that fails throws a system error with a `code`.
  */
 import { constants } from 'node:os';
+import { TangoError } from '../../../common/tango-error.ts';
 import type { Ownership } from './file-ownership.ts';
 
 /** The name of a store's file in its folder. */
@@ -78,5 +79,12 @@ export function bytesBeforeZeros(file: ReadableFile, fileOffset: number, bytes: 
 export function writeFully(file: OpenFile, bytes: Uint8Array, at: number): void {
   for (let done = 0; done < bytes.length; ) {
     done += file.write(done === 0 ? bytes : bytes.subarray(done), at + done);
+  }
+}
+
+/** Wraps the system error of a read of the store's file. */
+export class ReadError extends TangoError {
+  constructor(cause: unknown) {
+    super('ERR_DISK_FAILED', `the store cannot be read: ${(cause as Error).message}`, { cause });
   }
 }

@@ -11,6 +11,7 @@ export class TolerantFile implements ReadableFile {
   /** The offsets of the blocks that could not be read. They are not tried again, which can take seconds. */
   readonly #unreadable = new Set<number>();
   readonly #file: ReadableFile;
+  #lastError: unknown;
 
   constructor(file: ReadableFile) {
     this.#file = file;
@@ -34,6 +35,16 @@ export class TolerantFile implements ReadableFile {
     return Math.max(0, end - at);
   }
 
+  /** The error of the last failed read, or undefined if no block is unreadable. */
+  get error(): unknown {
+    return this.#unreadable.size > 0 ? this.#lastError : undefined;
+  }
+
+  /** Lets later reads try the unreadable blocks again. */
+  forget(): void {
+    this.#unreadable.clear();
+  }
+
   /** Returns true if an earlier read has failed in the bytes [start, end). */
   isUnreadable(start: number, end: number): boolean {
     if (this.#unreadable.size === 0) return false;
@@ -55,6 +66,7 @@ export class TolerantFile implements ReadableFile {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === undefined || OTHER_ERRORS.includes(code)) throw error;
+      this.#lastError = error;
       return undefined;
     }
   }

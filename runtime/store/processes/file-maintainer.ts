@@ -116,6 +116,7 @@ export class FileMaintainer implements Actor {
       this.#file.tryWrite();
     } catch (error) {
       throwUnlessTangoError(error);
+      this.#file.failIfUnsynced(error);
       outcome = DISK_FAILED;
     }
     const reason = memory.sequencer.rejectReason();
@@ -189,6 +190,7 @@ export class FileMaintainer implements Actor {
     try {
       if (hasJoined) yield* this.#round();
     } catch (error) {
+      this.#file.failIfUnsynced(error);
       // The next round tries again. The application's own calls report a lasting failure.
       return void this.#file.failure(error, 'the upkeep of the store has failed');
     }
