@@ -360,6 +360,7 @@ export class Tango extends RuntimeTango {
    * ```
    */
   objects(): Promise<ObjectInfo[]> {
+    warnOfOptions('tango.objects', arguments);
     return runTimeSliced(async () => {
       this.world.openState.check();
       await this.settled();

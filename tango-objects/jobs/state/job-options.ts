@@ -254,12 +254,22 @@ export function checkMs(name: string, ms: unknown, minimum = 0): void {
 }
 
 /**
- * Returns the `limit` in the arguments of list(), or Infinity. Other options and arguments cause at most a
- * warning, because the method may serve as a callback.
+ * Returns the page that the arguments of list() select. Other options and arguments cause at most a warning,
+ * because the method may serve as a callback.
  */
-export function checkListLimit(args: ArrayLike<unknown>): number {
-  const { limit, ...others } = (args[1] ?? {}) as JobListOptions;
-  warnOfSurplus('jobs.list', limit === undefined ? args : [args[0], others], 1);
-  if (limit === undefined || limit === null || limit === Infinity) return Number.POSITIVE_INFINITY;
-  return checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER);
+export function checkListPage(args: ArrayLike<unknown>): { offset: number; limit: number } {
+  const { offset, limit, ...others } = (args[1] ?? {}) as JobListOptions;
+  const hasPage = offset !== undefined || limit !== undefined;
+  warnOfSurplus('jobs.list', hasPage ? [args[0], others] : args, 1);
+  const isUnlimited = limit === undefined || limit === null || limit === Infinity;
+  return {
+    offset: offsetOf(offset),
+    limit: isUnlimited ? Infinity : checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER),
+  };
+}
+
+/** Never throws, because released programs may pass any value as `offset`. */
+function offsetOf(value: unknown): number {
+  const offset = ['number', 'string', 'bigint'].includes(typeof value) ? Number(value) : 0;
+  return offset > 0 ? Math.floor(offset) : 0;
 }

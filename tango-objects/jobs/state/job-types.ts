@@ -62,7 +62,14 @@ export interface WorkOptions {
 /** The options of {@link TangoJobs.list}. */
 export interface JobListOptions {
   /**
-   * The maximum number of jobs to return, from the start of the list: a non-negative integer, or `Infinity`.
+   * The number of jobs to skip at the start of the list. Skipping takes time for each job, but does not copy
+   * its data. A numeric string is converted, a fraction is rounded down, and a negative or non-numeric value
+   * counts as 0.
+   * @default `0`
+   */
+  readonly offset?: number | string | null | undefined;
+  /**
+   * The maximum number of jobs to return, after `offset`: a non-negative integer, or `Infinity`.
    * @default No limit.
    */
   readonly limit?: number | undefined;

@@ -291,4 +291,45 @@ test('list() returns the first jobs up to its limit', async () => {
   assert.equal((['waiting', 'done'] as const).map(jobs.list, jobs), [all, []]);
 });
 
+test('list() returns each page of each state, also in a transaction and in a past view', async () => {
+  const { tango, jobs } = await setUp((job) => {
+    if (job.data === 'failed') throw new Error('failed');
+    return job.data === 'running' ? once(job.signal, 'abort') : undefined;
+  }, 4);
+  const states = ['done', 'failed', 'running', 'waiting'] as const;
+  for (const state of states) {
+    const options = { ...KEPT, retries: 0, delayMs: state === 'waiting' ? KEPT.keepMs : 0 };
+    for (const priority of [2, 3, 1])
+      await jobs.add(state, { ...options, key: state + priority, priority });
+  }
+  await until('three jobs per state', () => states.every((state) => jobs.list(state).length === 3));
+  const assertPages = (queue: Pick<typeof jobs, 'list'>): void => {
+    for (const state of states) {
+      const all = queue.list(state);
+      assert.is(all.length, 3);
+      for (const offset of [0, 1, 2, 3, 4, Infinity, undefined])
+        for (const limit of [0, 1, 2, Infinity, undefined])
+          assert.equal(queue.list(state, { offset, limit }), all.slice(offset).slice(0, limit));
+    }
+  };
+  assertPages(jobs);
+  await tango.transact(() => {
+    jobs.addSync('first', { key: 'waiting1', priority: 4, delayMs: KEPT.keepMs });
+    assertPages(jobs);
+  });
+  const past = await tango.at(await tango.log.tail());
+  await jobs.delete('waiting1');
+  assertPages(await past.jobs('jobs'));
+});
+
+test('list() accepts any value as its offset', async () => {
+  const { jobs } = await setUp();
+  for (const data of [0, 1, 2]) await jobs.add(data);
+  const pageAt = (offset: unknown): unknown[] =>
+    jobs.list('waiting', { offset: offset as number, limit: 1 }).map(({ data }) => data);
+  for (const offset of ['1', 1.9, 1n]) assert.equal(pageAt(offset), [1]);
+  for (const offset of [null, -1, Number.NaN, '', 'x', true, Symbol(), Object.create(null)])
+    assert.equal(pageAt(offset), [0]);
+});
+
 test.run();
