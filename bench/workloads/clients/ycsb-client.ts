@@ -64,7 +64,7 @@ export class YcsbClient implements Disposable {
     this.#plan = plan;
     this.#random = randomOf(plan.client + 1);
     this.#acknowledged = new AcknowledgedRecords(plan.insertsPath, records);
-    this.#choose = chooserOf(plan, this.#acknowledged);
+    this.#choose = chooserOf(plan, this.#acknowledged, this.#random);
     this.#values = new RecordValues(plan, this.#random);
     this.#keys = Array.from({ length: records }, (_, number) => keyOf(number));
     this.#lastKey = this.#keys.reduce((last, key) => (key > last ? key : last));

@@ -24,14 +24,21 @@ export function keyOf(number: number): string {
   return `user${BigInt(high) * BigInt(WORD) + BigInt(low)}`;
 }
 
-/** Follows `requestdistribution`. Only `latest` chooses inserted records. */
-export function chooserOf(properties: CoreProperties, acknowledged: AcknowledgedRecords): Chooser {
+/**
+ * Follows `requestdistribution`. As in YCSB, only `zipfian` and `latest` choose inserted records. `random`
+ * supplies further uniform numbers, which `zipfian` needs after the first insert.
+ */
+export function chooserOf(
+  properties: CoreProperties,
+  acknowledged: AcknowledgedRecords,
+  random: () => number,
+): Chooser {
   const { recordcount: records, requestdistribution } = properties;
   switch (requestdistribution) {
     case 'uniform':
       return (uniform) => Math.floor(uniform * records);
     case 'zipfian':
-      return scrambledOf(records);
+      return zipfianOf(records, acknowledged.numbers, random);
     case 'latest':
       return (uniform) => acknowledged.latest(uniform);
     case 'hotspot':
@@ -45,6 +52,28 @@ function hotspotOf(records: number, hot: number, share: number): Chooser {
     uniform < share
       ? Math.floor((uniform / share) * hot)
       : hot + Math.floor(((uniform - share) / (1 - share)) * (records - hot));
+}
+
+/**
+ * A scrambled Zipfian choice among `numbers`, which grows as inserts are acknowledged.
+ *
+ * YCSB reserves space for the inserts that it expects from `operationcount`, and draws again if a record does
+ * not exist yet, so inserts do not change the relative popularity of older records. A trial has no operation
+ * count, so the space doubles whenever the records exceed it. Each added half has its own scrambled choice
+ * and gets half of the draws. The lower half is always full, so a choice averages at most two draws.
+ */
+function zipfianOf(loaded: number, numbers: readonly number[], random: () => number): Chooser {
+  let space = loaded;
+  let draw = scrambledOf(loaded);
+  return (uniform) => {
+    for (; space < numbers.length; space *= 2) {
+      const [half, lower, upper] = [space, draw, scrambledOf(space)];
+      draw = (next) => (random() < 0.5 ? lower(next) : half + upper(next));
+    }
+    let index = draw(uniform);
+    while (index >= numbers.length) index = draw(random());
+    return numbers[index];
+  };
 }
 
 /** A Zipfian choice whose popular records are scattered over all numbers. */

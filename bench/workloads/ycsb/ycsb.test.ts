@@ -27,6 +27,7 @@ const ALL_FIVE = {
   maxscanlength: 7,
   requestdistribution: 'latest',
 } as const;
+const ZIPFIAN: CoreProperties = { ...DEFAULTS, recordcount: 200, requestdistribution: 'zipfian' };
 
 /** Asserts that `choose` returns `record` with the expected probability. */
 function assertShare(choose: (uniform: number) => number, record: number, share: number): void {
@@ -74,10 +75,61 @@ test('prefers the latest acknowledged inserts of all clients', () => {
   assertShare((uniform) => one.latest(uniform), 2000, 2 ** -0.99 / 7.729);
 });
 
-test('chooses uniformly among all records, or within the hot and the cold set', () => {
+test('zipfian uses no further random numbers without inserts', () => {
+  using acknowledged = new AcknowledgedRecords(join(temporaryDirectory(), 'inserts'), 200);
+  const choose = chooserOf(ZIPFIAN, acknowledged, () => assert.unreachable() as never);
+  const uniforms = Array.from({ length: 1000 }, randomOf(SEED));
+  assert.equal(uniforms.map(choose), uniforms.map(scrambledOf(200)));
+});
+
+test('zipfian chooses the acknowledged inserts of all clients, however many there are', () => {
+  const path = join(temporaryDirectory(), 'inserts');
+  using one = new AcknowledgedRecords(path, 200);
+  using other = new AcknowledgedRecords(path, 200);
+  const random = randomOf(SEED);
+  let calls = 0;
+  const choose = chooserOf(ZIPFIAN, one, () => ++calls && random());
+  let next = 200;
+  for (const records of [202, 400, 402, 1500]) {
+    // The inserts of a third client are never acknowledged.
+    for (; one.numbers.length < records; next += 3) {
+      other.add(next + 1);
+      one.add(next);
+    }
+    calls = 0;
+    const counts = new Array<number>(next).fill(0);
+    for (let i = 0; i < DRAWS; i++) counts[choose(random())]++;
+    const what = `SEED=${SEED}, records=${records}`;
+    const chosen = [...counts.keys()].filter((number) => counts[number] > 0);
+    assert.equal(
+      chosen,
+      [...one.numbers].sort((a, b) => a - b),
+      what,
+    );
+    const loaded = counts.slice(0, 200);
+    assert.ok(Math.abs(loaded.reduce((a, b) => a + b) / DRAWS - 200 / records) < 0.03, what);
+    assert.is(loaded.indexOf(Math.max(...loaded)), scrambledOf(200)(0), what);
+    assert.ok(calls < 5 * DRAWS, what);
+  }
+});
+
+test('starts scans of workload E at inserted records too', async () => {
+  const starts = new Set<string>();
+  await runMix({ ...MIXES.e, maxscanlength: 1 }, (own) => ({
+    scan: (key, count) => starts.add(key) && own.scan(key, count),
+  }));
+  for (let number = 0; number < 200; number++) starts.delete(keyOf(number));
+  assert.ok(starts.size > 10);
+});
+
+test('chooses uniformly among the initial records, or within the hot and the cold set', () => {
   using acknowledged = new AcknowledgedRecords(join(temporaryDirectory(), 'inserts'), 10);
   const percents = (properties: Partial<CoreProperties>): number[] => {
-    const choose = chooserOf({ ...DEFAULTS, recordcount: 5, ...properties }, acknowledged);
+    const choose = chooserOf(
+      { ...DEFAULTS, recordcount: 5, ...properties },
+      acknowledged,
+      randomOf(SEED),
+    );
     const counts = [0, 0, 0, 0, 0];
     for (let i = 0; i < 100; i++) counts[choose((i + 0.5) / 100)]++;
     return counts;
