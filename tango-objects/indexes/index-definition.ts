@@ -35,9 +35,10 @@ type NotSet = any;
 /** The options of an {@link IndexDefinition}. */
 export interface IndexOptions {
   /**
-   * Declares that every thread whose index of this map has the same name and version computes the same index
-   * values. A large map then builds the index once per process, and its threads share it. Change the version
-   * whenever the function or the codec changes. It is a string or a finite number.
+   * Declares that every thread whose index of this map has the same name, version and source text computes
+   * the same index values. A large map then builds the index once per process, and its threads share it.
+   * Change the version whenever the function, the codec or something that they use changes. It is a string or
+   * a finite number.
    * @default Each thread builds its own index.
    */
   readonly version?: string | number | undefined;

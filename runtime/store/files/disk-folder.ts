@@ -4,7 +4,6 @@
  */
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
-import { TangoError } from '../../../common/tango-error.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import { closedError } from '../../log/open-state.ts';
 import { retryWhileBusy } from './busy-files.ts';

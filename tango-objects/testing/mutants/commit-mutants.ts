@@ -366,4 +366,16 @@ export const COMMIT_MUTANTS: readonly Mutant[] = [
     edits: [['for (const position of parts) {', 'for (const position of [...parts].reverse()) {']],
     seenBy: [COMMITS, 'a large record takes effect'],
   },
+  {
+    what: 'a commit with a trimmed snapshot is appended',
+    file: 'runtime/objects/changes/outbox',
+    edits: [['copiedAt === undefined', 'true']],
+    seenBy: ['tango-objects/testing/processes/trimmed-commits', 'runs again'],
+  },
+  {
+    what: 'the parts of a commit with a trimmed snapshot are appended',
+    file: 'runtime/objects/changes/outbox',
+    edits: [['RecordAppender(client, copiedAt)', 'RecordAppender(client)']],
+    seenBy: ['tango-objects/testing/processes/trimmed-commits', 'runs again'],
+  },
 ];

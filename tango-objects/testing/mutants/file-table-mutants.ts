@@ -3,6 +3,8 @@ import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts'
 
 const IN_FILE = 'tango-objects/tables/tables-in-file';
 const LOST = 'tango-objects/tables/lost-tables';
+const PINNED = 'tango-objects/tables/pinned-iterators';
+const FAILED = 'tango-objects/tables/failed-reads';
 const FILE_VIEWS = 'runtime/objects/checkpoints/file-views';
 
 export const FILE_TABLE_MUTANTS: readonly Mutant[] = [
@@ -69,7 +71,7 @@ export const FILE_TABLE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a change has no result if it has lost a table in the file',
     file: 'runtime/objects/playback/playback',
-    edits: [['this.repair?.deferResult(player, at) ?? result', 'result']],
+    edits: [['this.repair?.deferResult(player, at) ?? ', '']],
     seenBy: [LOST, 'CHANGES'],
   },
   {
@@ -77,5 +79,47 @@ export const FILE_TABLE_MUTANTS: readonly Mutant[] = [
     file: FILE_VIEWS,
     edits: [['const allowTrims = this.preventTrims();', 'const allowTrims = () => {};']],
     seenBy: [LOST, 'no trim can interrupt'],
+  },
+  {
+    what: 'a trim ignores the pin of an iterator',
+    file: 'runtime/objects/checkpoints/history-trimmer',
+    edits: [['lowestIteratorPin(memory)', 'Infinity']],
+    seenBy: [PINNED, 'a lease needs both'],
+  },
+  {
+    what: "another process's trim ignores the pin of an iterator",
+    file: 'runtime/log/trims',
+    edits: [['lowestIteratorPin(memory) < next.position', 'false']],
+    seenBy: [PINNED, 'defers the trim'],
+  },
+  {
+    what: 'the pin of an iterator never expires',
+    file: 'runtime/log/trims',
+    edits: [['sharedMs() <= lease.endMs', 'true']],
+    seenBy: [PINNED, 'its thread does nothing'],
+  },
+  {
+    what: 'a step does not renew the pin of an iterator',
+    file: 'tango-objects/tables/file-iterator',
+    edits: [['this.#pin.renew();', '']],
+    seenBy: [PINNED, 'a lease needs both'],
+  },
+  {
+    what: "the pin of an iterator prevents another process's vacuum",
+    file: 'runtime/log/trims',
+    edits: [['storeProgress?.vacuumMark() ?? 0', '0']],
+    seenBy: [PINNED, 'defers the trim'],
+  },
+  {
+    what: 'an iterator continues after an error of the disk',
+    file: 'tango-objects/tables/file-iterator',
+    edits: [['isFailedRead(error)', 'false']],
+    seenBy: [FAILED, 'skips no entry'],
+  },
+  {
+    what: 'a reload that meets an error of the disk stops playback',
+    file: FILE_VIEWS,
+    edits: [['!isDiskFailure(error)', 'true']],
+    seenBy: [FAILED, 'a lasting error'],
   },
 ];
