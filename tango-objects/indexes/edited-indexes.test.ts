@@ -68,7 +68,7 @@ for (const [name, [before, after]] of Object.entries(EDITS)) {
   });
 }
 
-test('threads with different texts do not share an index', async () => {
+test('threads with different texts do not share a stored index', async () => {
   const tango = await logs.openWithThreads();
   await fill(tango, {});
   deepEqual(await query(await logs.attach(tango), plain), [1]);

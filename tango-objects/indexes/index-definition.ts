@@ -35,17 +35,17 @@ type NotSet = any;
 /** The options of an {@link IndexDefinition}. */
 export interface IndexOptions {
   /**
-   * Declares that every thread whose index of this map has the same name, version and source text computes
-   * the same index values. A large map then builds the index once per process, and its threads share it.
-   * Change the version whenever the function, the codec or something that they use changes. It is a string or
-   * a finite number.
+   * Declares that every thread whose index of this map has the same name and version computes the same index
+   * values. A large map then builds the index once per process, and its threads share it. Change the version
+   * whenever the function or the codec changes. It is a string or a finite number.
    * @default Each thread builds its own index.
    */
   readonly version?: string | number | undefined;
   /**
    * Writes the index of a large map into the checkpoints of a log on disk, so that a restart or another
    * process does not build it again. It requires a `version`, which then also applies across restarts. It has
-   * no effect in memory, in etcd, or with `values: 'log'`. See docs/guides/indexes.md#stored-indexes.
+   * no effect in memory, in etcd, or with `values: 'log'`. The index is rebuilt if the source text of its
+   * function changes. See docs/guides/indexes.md#stored-indexes.
    * @default `false`
    */
   readonly stored?: boolean | undefined;
