@@ -18,7 +18,7 @@ const endWell: End = (table, _buffer, seen) => table.endSession(0, seen);
 const endLater: End = (table, buffer, seen) => {
   if (table.beats(0) !== seen) return false;
   const words = new Int32Array(buffer);
-  Atomics.store(words, (CACHE_LINE_BYTES + LONG_BYTES) / WORD_BYTES, seen + 2 ** 20);
+  Atomics.store(words, (2 * CACHE_LINE_BYTES + LONG_BYTES) / WORD_BYTES, seen + 2 ** 20);
   return true;
 };
 
