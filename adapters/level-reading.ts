@@ -57,6 +57,8 @@ export class LevelIterator<Database> extends level.AbstractIterator<Database, Bu
   #target: string | undefined;
   /** In Level a seek beyond either bound ends the iteration, until the next seek. */
   #isOutside = false;
+  /** A failed nextv() discards the entries that it has read, so only a seek can continue without a gap. */
+  #failure: unknown;
 
   constructor(database: Database, range: LevelRange, access: LevelAccess) {
     const bounds = boundsOf(range);
@@ -78,13 +80,20 @@ export class LevelIterator<Database> extends level.AbstractIterator<Database, Bu
     await this.#access.yieldIfDue();
     if (this.#signal?.aborted) throw abortError(this.#signal);
     if (this.#isOutside) return undefined;
-    if (this.#target !== undefined) entries.seek(this.#target);
-    this.#target = undefined;
-    const { done, value: entry } = entries.next();
-    return done ? undefined : [Buffer.from(entry[0], 'latin1'), entry[1]];
+    if (this.#failure !== undefined) throw this.#failure;
+    try {
+      if (this.#target !== undefined) entries.seek(this.#target);
+      this.#target = undefined;
+      const { done, value: entry } = entries.next();
+      return done ? undefined : [Buffer.from(entry[0], 'latin1'), entry[1]];
+    } catch (error) {
+      this.#failure = error;
+      throw error;
+    }
   }
 
   protected _seek(target: Buffer): void {
+    this.#failure = undefined;
     this.#target = keyOf(target);
     this.#isOutside = !isWithin(this.#target, this.#bounds);
   }

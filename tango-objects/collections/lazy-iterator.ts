@@ -28,12 +28,3 @@ export class LazyIterator<T> implements IterableIterator<T> {
     return this;
   }
 }
-
-/** Wraps an iterable in a generator, which has return() and throw(), so that leaving a loop closes it. */
-export function* closable<T>(values: Iterable<T> & Partial<Disposable>): IterableIterator<T> {
-  try {
-    yield* values;
-  } finally {
-    values[Symbol.dispose]?.();
-  }
-}

@@ -4,7 +4,6 @@
  */
 import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict';
 import fs from 'node:fs';
-import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import type { TangoError } from '../../common/tango-error.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
@@ -13,6 +12,7 @@ import { until } from '../../shared-memory/testing/within.ts';
 import {
   cacheBytes,
   check,
+  failReads,
   filled,
   itemsOf,
   KEYS,
@@ -28,20 +28,6 @@ const logs = new OpenedLogs({ cacheBytes, compaction: false, durability: 'later'
 const test = logs.suite('failed reads');
 const READS_MAX = amount('READS', { short: 3, long: 40 });
 const FAILED = { code: 'ERR_DISK_FAILED' };
-
-/** Fails the reads of this thread that `fails` selects, until the result is disposed of. */
-function failReads(fails: (at: number, length: number) => boolean): Disposable {
-  const original = fs.readSync;
-  const install = (readSync: unknown): void => {
-    Object.assign(fs, { readSync });
-    syncBuiltinESMExports();
-  };
-  install((fd: number, bytes: Uint8Array, from: number, length: number, at: number) => {
-    if (!fails(at, length)) return original(fd, bytes, from, length, at);
-    throw Object.assign(new Error('EIO: injected'), { code: 'EIO', syscall: 'read' });
-  });
-  return { [Symbol.dispose]: () => install(original) };
-}
 
 function withoutDisk(call: () => unknown): void {
   using _failure = failReads(() => true);
@@ -109,6 +95,20 @@ test('an iterator that has met an error skips no entry, and other iterators cont
   deepEqual([...failed], [...map.range({ index: 'length' })]);
 });
 
+test('no iterator ends early after an error, even with the values in the log', async () => {
+  const { directory, tango } = await openStore();
+  const options = { values: 'log', indexes: { all: () => 0 } } as const;
+  const written = await tango.map('log', options);
+  await Promise.all([1, 2, 3].map((n) => written.set(n, textOf(9))));
+  await tango.close();
+  const { tango: reopened, map } = await openStore({ directory });
+  const inLog = await reopened.map('log', options);
+  for (const iterator of [map.keys(), inLog.entries(), inLog.range({ index: 'all' })]) {
+    withoutDisk(() => [...iterator]);
+    throws(() => iterator.next(), FAILED);
+  }
+});
+
 test('changes get their results although an error has interrupted their entry', async () => {
   const { tango, map } = await openStore();
   const file = tableViewOf(tango).file!;
@@ -127,6 +127,11 @@ test('a lasting error disables no other object, and the map recovers without a c
   await leaveSegment(tango);
   await tango.flush();
   const counter = await tango.counter('counter');
+  {
+    using _failure = failReads(() => true);
+    for (const key of [300, 500]) throws(() => map.get(key), FAILED);
+    equal(counter.value, 0);
+  }
   const bad = fs.readFileSync(join(directory, 'log')).indexOf('<400 0>') - 4;
   {
     using _failure = failReads((at, length) => at <= bad && bad < at + length);

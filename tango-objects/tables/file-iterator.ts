@@ -1,15 +1,46 @@
-/** The iterators of a map or set whose table is in the file (protocol.md#tables-in-the-file). */
+/** The iterators of a map or set that reads the store's file (protocol.md#tables-in-the-file). */
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
-import { isFailedRead, type TablePin } from '../../runtime/objects/base/table-bytes.ts';
+import {
+  isDiskFailure,
+  isFailedRead,
+  type TablePin,
+} from '../../runtime/objects/base/table-bytes.ts';
 import { type END, LazyIterator } from '../collections/lazy-iterator.ts';
 
-/** Returns an iterator over a snapshot of the view's current entries. */
+/**
+ * Returns an iterator over a snapshot of the view's current entries.
+ * @param readsLog Whether the values are in the log.
+ */
 export function entryIterator<T>(
   binding: ObjectBinding,
   nextValue: () => T | typeof END,
+  readsLog = false,
 ): LazyIterator<T> {
   const pin = binding.tablePin?.();
-  return pin === undefined ? new LazyIterator(nextValue) : new FileIterator(nextValue, pin);
+  return pin === undefined && !readsLog
+    ? new LazyIterator(nextValue)
+    : new FileIterator(nextValue, pin);
+}
+
+/** Wraps an iterable in a generator, which has return() and throw(), so that leaving a loop closes it. */
+export function closable<T>(values: Iterable<T>): IterableIterator<T> {
+  const generator = generatorOf(values);
+  if (!(values instanceof FileIterator)) return generator;
+  const { next } = generator;
+  // A generator that has thrown would report its end, as if there were no more entries.
+  generator.next = () => {
+    values.throwIfFailed();
+    return next.call(generator);
+  };
+  return generator;
+}
+
+function* generatorOf<T>(values: Iterable<T>): Generator<T> {
+  try {
+    yield* values;
+  } finally {
+    if (values instanceof FileIterator) values[Symbol.dispose]();
+  }
 }
 
 /** Calls `seek`, which moves the cursor of an entryIterator(). */
@@ -20,19 +51,19 @@ export function seekIn(iterator: Iterator<unknown>, seek: () => void): void {
 
 /** Pins its table until it has ended or is disposed of. A `break` does neither, because it can be resumed. */
 class FileIterator<T> extends LazyIterator<T> implements Disposable {
-  readonly #pin: TablePin;
+  readonly #pin: TablePin | undefined;
   #isPinned = false;
   /** A failed read may leave the cursor beyond an entry. Only a seek can then continue without a gap. */
   #failure: Error | undefined;
 
-  constructor(nextValue: () => T | typeof END, pin: TablePin) {
+  constructor(nextValue: () => T | typeof END, pin: TablePin | undefined) {
     super(nextValue);
     this.#pin = pin;
     this.#use();
   }
 
   override next(): IteratorResult<T> {
-    if (this.#failure !== undefined) throw this.#failure;
+    this.throwIfFailed();
     this.#use();
     try {
       const step = super.next();
@@ -41,6 +72,10 @@ class FileIterator<T> extends LazyIterator<T> implements Disposable {
     } catch (error) {
       throw this.#failed(error);
     }
+  }
+
+  throwIfFailed(): void {
+    if (this.#failure !== undefined) throw this.#failure;
   }
 
   restart(seek: () => void): void {
@@ -54,18 +89,18 @@ class FileIterator<T> extends LazyIterator<T> implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    if (this.#isPinned) this.#pin.remove();
+    if (this.#isPinned) this.#pin?.remove();
     this.#isPinned = false;
   }
 
   #use(): void {
-    if (!this.#isPinned) this.#pin.add();
+    if (!this.#isPinned) this.#pin?.add();
     this.#isPinned = true;
-    this.#pin.renew();
+    this.#pin?.renew();
   }
 
   #failed(error: unknown): unknown {
-    if (isFailedRead(error)) this.#failure = error;
+    if (isFailedRead(error) || isDiskFailure(error)) this.#failure = error;
     return error;
   }
 }

@@ -101,7 +101,7 @@ export const FILE_TABLE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a step does not renew the pin of an iterator',
     file: 'tango-objects/tables/file-iterator',
-    edits: [['this.#pin.renew();', '']],
+    edits: [['this.#pin?.renew();', '']],
     seenBy: [PINNED, 'a lease needs both'],
   },
   {
@@ -113,7 +113,7 @@ export const FILE_TABLE_MUTANTS: readonly Mutant[] = [
   {
     what: 'an iterator continues after an error of the disk',
     file: 'tango-objects/tables/file-iterator',
-    edits: [['isFailedRead(error)', 'false']],
+    edits: [['this.#failure = error;', ';']],
     seenBy: [FAILED, 'skips no entry'],
   },
   {

@@ -83,6 +83,13 @@ for (const link of LINKS) {
   });
 }
 
+test('a large change that follows the drop reports the drop', async () => {
+  const tango = await logs.open();
+  const it = await tango.object(Echo, 'it');
+  const calls = [it.echo(1), tango.drop('it'), it.echo('x'.repeat(200_000))];
+  deepEqual(await outcomesOf(calls), [1, true, 'ERR_DROPPED']);
+});
+
 test('a change before a failure of apply() has its result', async () => {
   const it = await (await logs.open()).object(Echo, 'it');
   const [first, ...later] = [1, 'throw', 2].map((value) => it.echo(value));
