@@ -79,6 +79,8 @@ export type {
 } from './tango-objects/collections/key-range.ts';
 export { TangoCounter } from './tango-objects/counter/tango-counter.ts';
 export type {
+  FieldIndex,
+  FieldPath,
   IndexDefinition,
   IndexFunction,
   IndexOptions,
@@ -106,6 +108,7 @@ export {
 } from './tango-objects/lock/tango-lock.ts';
 export type {
   ExpiryOptions,
+  IndexedMapOptions,
   IndexName,
   LogMapOptions,
   MapOptions,

@@ -3,7 +3,7 @@ import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durabilit
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
 import { type LockOptions, openLockWithOptions, TangoLock } from './lock/tango-lock.ts';
-import type { MapOptions } from './map/map-options.ts';
+import type { IndexedMapOptions } from './map/map-options.ts';
 import { TangoLogMap } from './map/tango-log-map.ts';
 import { TangoMap } from './map/tango-map.ts';
 
@@ -44,7 +44,7 @@ export function openObject<O>(
 export function openMap<K, V>(
   from: ObjectOpener,
   name: string,
-  options: MapOptions<K, V> | undefined,
+  options: IndexedMapOptions<K, V> | undefined,
 ): Promise<TangoLogMap<K, V>> | Promise<TangoMap<K, V>> {
   if (options?.values === 'log') return from.object<TangoLogMap<K, V>>(TangoLogMap, name, options);
   return from.object<TangoMap<K, V>>(TangoMap, name, options);

@@ -34,7 +34,7 @@ import {
 import { TangoLedgers } from './ledgers/tango-ledgers.ts';
 import { TangoList } from './list/tango-list.ts';
 import type { LockOptions, TangoLock } from './lock/tango-lock.ts';
-import type { LogMapOptions, MapOptions } from './map/map-options.ts';
+import type { IndexedMapOptions } from './map/map-options.ts';
 import type { TangoLogMap } from './map/tango-log-map.ts';
 import type { TangoMap } from './map/tango-map.ts';
 import { TangoSortedMap } from './map/tango-sorted-map.ts';
@@ -224,13 +224,13 @@ export class Tango extends RuntimeTango {
    */
   map<K, V, I extends string = string>(
     name: string,
-    options: LogMapOptions<K, V, I>,
+    options: IndexedMapOptions<K, V, I> & { readonly values: 'log' },
   ): Promise<TangoLogMap<K, V, I>>;
   map<K, V, I extends string = string>(
     name: string,
-    options?: MapOptions<K, V, I>,
+    options?: IndexedMapOptions<K, V, I>,
   ): Promise<TangoMap<K, V, I>>;
-  map<K, V>(name: string, options?: MapOptions<K, V>) {
+  map<K, V>(name: string, options?: IndexedMapOptions<K, V>) {
     return openMap(this, name, options);
   }
 
@@ -257,7 +257,7 @@ export class Tango extends RuntimeTango {
   /** Opens or creates a map that is sorted by key and supports ranges. See {@link TangoSortedMap}. */
   sortedMap<K, V, I extends string = string>(
     name: string,
-    options?: MapOptions<K, V, I>,
+    options?: IndexedMapOptions<K, V, I>,
   ): Promise<TangoSortedMap<K, V, I>> {
     return this.object<TangoSortedMap<K, V, I>>(TangoSortedMap, name, options);
   }

@@ -15,6 +15,7 @@ import {
   statsOf,
 } from '../../runtime/store/locks/process-files.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
+import { showPaths } from '../../tango-objects/indexes/field-paths.ts';
 import {
   type StoredIndexInfo,
   storedIndexesOf,
@@ -185,21 +186,30 @@ function objectTable(objects: readonly ObjectReport[]): string {
   return textTable(['object', 'class', 'elements', 'bytes'], rows);
 }
 
-/** Returns no table unless the store has a large map. A string version is quoted, because "1" is not 1. */
+/** Returns no table unless the store has a large map. */
 function indexTable(objects: readonly ObjectReport[]): string[] {
   const rows = objects.flatMap(({ name: map, storedIndexes }) => {
     if (storedIndexes === undefined) return [];
     if (storedIndexes.length === 0) return [[printable(map), '(none)', '-', '-']];
-    return storedIndexes.map(({ name, version, bytes }) => [
+    return storedIndexes.map((index) => [
       printable(map),
-      printable(name),
-      typeof version === 'string' ? quoted(version) : String(version),
-      grouped(bytes),
+      printable(index.name),
+      showVersion(index),
+      grouped(index.bytes),
     ]);
   });
   return rows.length === 0
     ? []
     : [textTable(['large map', 'stored index', 'version', 'bytes'], rows)];
+}
+
+/** Shows the paths of a field index, and any other version. A string is quoted, because "1" is not 1. */
+function showVersion({ version, by, each }: StoredIndexInfo): string {
+  const declared = typeof version === 'string' ? quoted(version) : String(version);
+  const paths = by ?? each;
+  if (paths === undefined) return declared;
+  const fields = `${each === undefined ? 'by' : 'each'} ${escaped(showPaths(paths))}`;
+  return version === showPaths(paths) ? fields : `${declared}, ${fields}`;
 }
 
 /** Quotes and escapes a name if necessary, because a terminal interprets control characters. */
@@ -210,8 +220,11 @@ function printable(name: string): string {
 function quoted(text: string): string {
   // JSON.stringify leaves some control characters unescaped, such as bidirectional overrides and C1
   // controls.
-  const escaped = (character: string): string => `\\u{${character.codePointAt(0)?.toString(16)}}`;
-  return JSON.stringify(text).replace(/\p{C}/gu, escaped);
+  return escaped(JSON.stringify(text));
+}
+
+function escaped(text: string): string {
+  return text.replace(/\p{C}/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`);
 }
 
 function formatRows(rows: readonly (readonly string[])[]): string {

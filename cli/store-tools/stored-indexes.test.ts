@@ -6,6 +6,12 @@ import * as assert from 'uvu/assert';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { TangoMap } from '../../tango-objects/map/tango-map.ts';
 import {
+  isCityStored,
+  storeOfUsers,
+  userOf,
+  usersOf,
+} from '../../tango-objects/testing/support/field-indexes.ts';
+import {
   filled,
   isBuilt,
   KEYS,
@@ -15,6 +21,8 @@ import { backUpStore } from './backup-store.ts';
 import { exportStore } from './export-store.ts';
 import { importStore } from './import-store.ts';
 import { describeStore, inspectStore } from './inspect-store.ts';
+import { addMap } from './records/add-map.ts';
+import { vacuumStore } from './vacuum-store.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 
@@ -72,6 +80,35 @@ test('inspect lists the indexes of every kind of map in an open store, and escap
     assert.equal(names, [['a\nb'], ['a\nb'], undefined, undefined]);
     assert.match(describeStore(report), /custom +"a\\nb" +"1\\u\{202e\}"/);
   });
+});
+
+test('a vacuum and an import maintain field indexes, and inspect shows their paths', async () => {
+  const directory = await storeOfUsers({
+    indexes: {
+      city: 'address.city',
+      pair: ['tags.0', 'address."a.\u202e"'],
+      tag: { each: 'tags' },
+    },
+  });
+  const importMap = () =>
+    addMap(directory, 'more', (map) => Promise.all(KEYS.map((n) => map.set(n, 'x'.repeat(500)))));
+  for (const [key, tool] of [() => vacuumStore(directory), importMap].entries()) {
+    const indexes = async () => (await inspectStore(directory)).objects[0].storedIndexes;
+    await withStore(directory, async (tango) => (await usersOf(tango)).set(-1 - key, userOf(7)), {
+      compaction: false,
+    });
+    const before = await indexes();
+    await tool();
+    assert.not.equal(await indexes(), before, 'the tool has written a table');
+    assert.ok(await isCityStored(directory));
+  }
+  const report = await inspectStore(directory);
+  const [city, , tag] = report.objects[0].storedIndexes ?? [];
+  assert.equal([city.by, tag.each], ['address.city', 'tags']);
+  assert.match(
+    describeStore(report),
+    /city +by address\.city .*\n.* by \[tags\.0, address\."a\.\\u\{202e\}"\] .*\n.* each tags /,
+  );
 });
 
 test.run();

@@ -1,8 +1,11 @@
 /** Relates stored indexes to the attachments of a table (docs/reference/format.md#attachments). */
 import { crc32 } from 'node:zlib';
 import type { EntryTable } from '../tables/entry-table.ts';
-import { type Attachment, attachmentsOf } from '../tables/table-attachments.ts';
+import { type Attachment, attachmentsOf, type Label } from '../tables/table-attachments.ts';
+import type { Paths } from './field-paths.ts';
 import type { IndexDefinition, IndexOptions } from './index-definition.ts';
+import { isEach } from './index-values.ts';
+import { fieldIndex, fieldsOf } from './resolved-index.ts';
 import { ROWS_LAYOUT } from './table-index-rows.ts';
 
 /** The start of the version of a textsAttachment(). */
@@ -11,24 +14,44 @@ const TEXTS_MAX = 8;
 
 export interface StoredIndexInfo {
   readonly name: string;
-  /** The `version` with which the index was declared. */
+  /** The `version` with which the index was declared, or the text of the paths that replace it. */
   readonly version: string | number;
   readonly bytes: number;
+  /** The paths of a field index are in one of these, as in its declaration. */
+  readonly by?: Paths;
+  readonly each?: Paths;
 }
 
-/** Returns the version of an index's attachment. textsAttachment() identifies its function. */
-export function attachmentVersion(
-  version: IndexOptions['version'],
+/** The version of an index's attachment is the JSON text of this array. */
+type VersionParts = [
+  layout: number,
+  version: string | number,
   isEach: boolean,
   hasCodec: boolean,
+  paths?: Paths,
+];
+
+/** Returns the version of an index's attachment. textsAttachment() identifies the application's code. */
+export function attachmentVersion<K, V>(
+  index: IndexDefinition<K, V> & IndexOptions,
+  hasCodec: boolean,
 ): string {
-  return JSON.stringify([ROWS_LAYOUT, version, isEach, hasCodec]);
+  const fields = fieldsOf(index);
+  const rest = fields === undefined ? [hasCodec] : [!fields.isPortable, fields.paths];
+  return JSON.stringify([ROWS_LAYOUT, index.version, isEach(index), ...rest]);
+}
+
+/** Returns the definition of a stored index that any thread can compute, or undefined. */
+export function portableIndexOf(label: Label): IndexDefinition<unknown, unknown> | undefined {
+  const [, , isEach = false, hasCodec, paths] = partsOf(label) ?? [];
+  if (paths === undefined || hasCodec) return undefined;
+  return fieldIndex({ paths, isPortable: true }, isEach);
 }
 
 /** Returns a checksum of the source text of an index function, and of the `decode` of the map's codec. */
 export function textChecksum<K, V>(index: IndexDefinition<K, V>, decode: unknown): number {
   const own = typeof index === 'function' ? index : ('by' in index && index.by) || index.each;
-  const functions = decode === undefined ? [own] : [own, decode];
+  const functions = [fieldsOf(index) ? undefined : own, decode].filter((one) => one !== undefined);
   return crc32(functions.map((one) => Function.prototype.toString.call(one)).join('\n'));
 }
 
@@ -49,11 +72,15 @@ export function storedTexts(attachments: readonly Attachment<unknown>[], name: s
 
 /** Lists the indexes of a table, except those in a layout that this build cannot use. */
 export function storedIndexesOf(table: EntryTable): StoredIndexInfo[] {
-  return attachmentsOf(table)
-    .filter(({ version }) => version.startsWith(`[${ROWS_LAYOUT},`))
-    .map(({ name, version, bytes }) => ({
-      name,
-      version: JSON.parse(version)[1],
-      bytes: bytes.length,
-    }));
+  return attachmentsOf(table).flatMap((one) => {
+    const parts = partsOf(one);
+    if (parts === undefined) return [];
+    const [, version, isEach, , paths] = parts;
+    const fields = paths && (isEach ? { each: paths } : { by: paths });
+    return { name: one.name, version, bytes: one.bytes.length, ...fields };
+  });
+}
+
+function partsOf({ version }: Label): VersionParts | undefined {
+  return version.startsWith(`[${ROWS_LAYOUT},`) ? JSON.parse(version) : undefined;
 }

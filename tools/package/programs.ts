@@ -34,6 +34,47 @@ class Total extends TangoObject<number> {
   }
 }
 
+interface User {
+  name: string;
+  address?: { city: string };
+  tags: string[];
+  'a.b': number;
+}
+
+export async function fieldIndexes(tango: Tango): Promise<void> {
+  await tango.map<string, User>('users', {
+    indexes: {
+      city: 'address.city',
+      pair: ['name', '"a.b"'],
+      tag: { each: 'tags', stored: false },
+      lower: (user) => user.name.toLowerCase(),
+      word: { each: (user) => user.name.split(' ') },
+    },
+  });
+  // @ts-expect-error: a misspelled field
+  await tango.map<string, User>('users', { indexes: { city: 'adress.city' } });
+  // @ts-expect-error: a misspelled field of a compound index
+  await tango.sortedMap<string, User>('users', { indexes: { pair: ['name', 'tag'] } });
+  // @ts-expect-error: a misspelled field with each
+  await tango.map<string, User>('users', { values: 'log', indexes: { tag: { each: 'tag' } } });
+  // @ts-expect-error: a name with a dot needs quotes
+  await tango.map<string, User>('users', { indexes: { dotted: { by: 'a.b' } } });
+  await tango.map<string, User | { id: 1 } | null>('union', { indexes: { a: 'id', b: 'name' } });
+  await tango.map<string, Record<string, number>>('record', { indexes: { a: 'x.y' } });
+  await tango.map<string, any>('any', { indexes: { a: 'x.y' } });
+  const untyped = await tango.map('untyped', { indexes: { city: 'address.city' } });
+  await untyped.set(1, 2);
+  // @ts-expect-error: an index that was not declared
+  untyped.find('town', 'Rome');
+}
+
+export async function functionIndexes(tango: Tango, options: MapOptions<string, User, 'a'>) {
+  const user: User = (await tango.map('users', options)).find('a', 1)[0][1];
+  const index: IndexDefinition<string, User> = options.indexes!.a;
+  if (typeof index === 'function') return index(user, 'key');
+  return 'by' in index ? index.by(user, 'key') : index.each(user, 'key');
+}
+
 export async function main(): Promise<number | undefined> {
   const tango: Tango = await open();
   const handle: TangoHandle = tango.handle;
@@ -60,7 +101,8 @@ export async function main(): Promise<number | undefined> {
 `;
 
 const NAMES =
-  'attach, type MapChange, open, type Tango, TangoError, type TangoHandle, type TangoMap, TangoObject';
+  'attach, type IndexDefinition, type MapChange, type MapOptions, open, ' +
+  'type Tango, TangoError, type TangoHandle, type TangoMap, TangoObject';
 
 export const PROGRAMS: Readonly<Record<string, string>> = {
   'tasks.mjs': 'export const double = (_tango, n) => 2 * n;\n',

@@ -40,6 +40,8 @@ export function detachedObject<O>(
     transact: rejectReadOnly,
     transactSync: throwReadOnly,
     until: rejectReadOnly,
+    readLastTable: rejectReadOnly,
+    checkpoint: rejectReadOnly,
     writer: 0,
     updateAt,
     told: undefined,

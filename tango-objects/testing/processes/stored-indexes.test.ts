@@ -1,5 +1,6 @@
 /** Tests stored indexes with two versions in two processes, after a kill, and on a nearly full disk. */
 import * as assert from 'uvu/assert';
+import { BY_CITY, isCityStored, storeOfUsers, userOf, usersOf } from '../support/field-indexes.ts';
 import type * as logs from '../support/opened-logs.ts';
 import * as fixture from '../support/stored-index.ts';
 import { moduleUrl, Peer } from './peer.ts';
@@ -100,5 +101,18 @@ for (const processes of [false, true]) {
     assert.not(await fixture.isBuilt(shared.directory, options));
   });
 }
+
+test('a running process maintains a field index that another process has stored', async () => {
+  const directory = await storeOfUsers({});
+  const peer = await shared.openPeer({ directory });
+  await peer.run(async ({ tango }) => void (await tango.map('users')));
+  await fixture.withStore(directory, (tango) => usersOf(tango, BY_CITY), { processes: true });
+  await peer.run(async ({ tango }, user) => {
+    await (await tango.map('users')).set(8, user);
+    await tango.checkpoint();
+    await tango.close();
+  }, userOf(7));
+  assert.ok(await isCityStored(directory));
+});
 
 test.run();

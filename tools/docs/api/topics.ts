@@ -30,9 +30,10 @@ export const TOPICS: readonly (Topic & { readonly names: string })[] = [
     title: 'Maps',
     covers: 'maps and sorted maps, with their ranges, indexes and expiry',
     guide: '[Objects](../../guides/objects.md)',
-    names: `TangoMap TangoSortedMap TangoLogMap MapOptions LogMapOptions ExpiryOptions
+    names: `TangoMap TangoSortedMap TangoLogMap IndexedMapOptions MapOptions
+      LogMapOptions ExpiryOptions
       RangeOptions IndexRangeOptions IndexValueOptions RangeIterator KeyIterator ValueCodec
-      IndexDefinition IndexOptions IndexFunction IndexName`,
+      FieldIndex FieldPath IndexDefinition IndexOptions IndexFunction IndexName`,
   },
   {
     file: 'collections.md',

@@ -1,0 +1,190 @@
+/** Tests that every thread maintains the stored field indexes, until dropIndex() removes them. */
+import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite } from 'uvu';
+import { TangoMap } from '../map/tango-map.ts';
+import { attach, open, type Tango } from '../tango.ts';
+import { withCaseFilter } from '../testing/support/case-filter.ts';
+import {
+  BY_CITY,
+  isCityStored,
+  readsOf,
+  storeOfUsers,
+  type User,
+  userOf,
+  usersOf,
+} from '../testing/support/field-indexes.ts';
+import { viewsOf } from '../testing/support/opened-logs.ts';
+import { KEYS, withStore } from '../testing/support/stored-index.ts';
+
+process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
+
+const test = withCaseFilter(suite('index attachments'));
+const UNSTORED = { indexes: { city: { by: 'address.city', stored: false } } } as const;
+
+async function changeAndCheckpoint(tango: Tango, options?: typeof BY_CITY): Promise<void> {
+  await (await usersOf(tango, options)).set(8, userOf(7));
+  await tango.checkpoint();
+}
+
+/** Attaches a thread that has the map open without indexes, and that stays on its first table. */
+async function attachLagging(tango: Tango): Promise<Tango> {
+  const lagging = await attach(tango.handle);
+  await usersOf(lagging);
+  viewsOf(lagging).largeViews.close();
+  return lagging;
+}
+
+test('an index with `stored: false` is only shared', async () => {
+  const directory = await storeOfUsers(UNSTORED);
+  equal(await isCityStored(directory), false);
+  await withStore(directory, async (tango) => {
+    await using other = await attach(tango.handle);
+    equal(await readsOf('city', () => usersOf(tango, UNSTORED)), KEYS.length);
+    equal(await readsOf('city', () => usersOf(other, UNSTORED)), 0);
+  });
+});
+
+test('other paths replace the stored index, but another spelling or version does not', async () => {
+  const directory = await storeOfUsers({ indexes: { city: ['address.city'] } });
+  equal(await isCityStored(directory), false);
+  await withStore(directory, (tango) => usersOf(tango, BY_CITY));
+  ok(await isCityStored(directory, { indexes: { city: { by: '"address".city', version: 2 } } }));
+});
+
+test('a thread without the declaration reads only the changed entries', async () => {
+  const directory = await storeOfUsers();
+  equal(await readsOf('city', () => withStore(directory, changeAndCheckpoint)), 1);
+  ok(await isCityStored(directory));
+});
+
+test('the index outlives clear() if the map is large again at the next checkpoint', async () => {
+  const directory = await storeOfUsers();
+  await withStore(directory, async (tango) => {
+    const users = await usersOf(tango);
+    await tango.transact(() => {
+      users.clearSync();
+      for (const n of KEYS) users.setSync(n, userOf(3 * n));
+    });
+    await tango.checkpoint();
+  });
+  ok(await isCityStored(directory));
+});
+
+test('a vacuum in a thread without the map maintains the index, and erases old values', async () => {
+  const directory = await storeOfUsers();
+  await withStore(directory, async (tango) => {
+    const users = await usersOf(tango);
+    await Promise.all([7, 107, 207, 307].map((n) => users.delete(n)));
+  });
+  await withStore(directory, (tango) => tango.vacuum());
+  equal(readFileSync(join(directory, 'log')).includes('<city 7>'), false);
+  ok(await isCityStored(directory));
+});
+
+test('a view on an older table maintains an index that has been stored since', async () => {
+  const directory = await storeOfUsers({ indexes: { tag: { each: 'tags' } } });
+  await withStore(directory, async (tango) => {
+    await using lagging = await attachLagging(tango);
+    await changeAndCheckpoint(tango, BY_CITY);
+    await changeAndCheckpoint(lagging);
+  });
+  ok(await isCityStored(directory));
+});
+
+test('dropIndex() removes one index, and a view on an older table does not restore it', async () => {
+  const directory = await storeOfUsers({ indexes: { ...BY_CITY.indexes, other: 'tags' } });
+  await withStore(directory, async (tango) => {
+    await using lagging = await attachLagging(tango);
+    const users = await usersOf(tango);
+    equal(await users.dropIndex('city'), true);
+    await lagging.checkpoint();
+    await changeAndCheckpoint(lagging);
+    const checkpoints = () => viewsOf(tango).client.memory.counters.sumOf('checkpoints');
+    const before = checkpoints();
+    equal(await users.dropIndex('city'), false);
+    equal(checkpoints(), before);
+    equal(await users.dropIndex('other'), true);
+  });
+  equal(await isCityStored(directory), false);
+});
+
+test('a thread that has dropped an index maintains it once it is stored again', async () => {
+  const directory = await storeOfUsers();
+  await withStore(directory, async (tango) => {
+    await using other = await attach(tango.handle);
+    await (await usersOf(tango)).dropIndex('city');
+    await changeAndCheckpoint(other, BY_CITY);
+    await changeAndCheckpoint(tango);
+  });
+  ok(await isCityStored(directory));
+});
+
+test('dropIndex() rejects a declared index, and a map that cannot write a checkpoint', async () => {
+  const directory = await storeOfUsers();
+  const closed = await withStore(directory, async (tango) => {
+    const users = await usersOf(tango, BY_CITY);
+    for (const name of ['city', undefined])
+      await rejects(users.dropIndex(name as string), { code: 'ERR_INVALID_ARGUMENT' });
+    throws(() => tango.transactSync(() => void users.dropIndex('a')), { code: 'ERR_UNSUPPORTED' });
+    const past = await (await tango.at(await tango.log.tail())).map('users');
+    await rejects(past.dropIndex('city'), { code: 'ERR_UNSUPPORTED' });
+    return users;
+  });
+  await rejects(closed.dropIndex('a'), { code: 'ERR_CLOSED' });
+  const drop = async (tango: Tango) => (await usersOf(tango)).dropIndex('city');
+  await rejects(withStore(directory, drop, { readOnly: true }), { code: 'ERR_READ_ONLY' });
+  await using inMemory = await open();
+  equal(await drop(inMemory), false);
+});
+
+test('a map with a codec follows the rules for functions', async () => {
+  const codec = {
+    encode: (user: User) => Buffer.from(JSON.stringify(user)),
+    decode: (bytes: Uint8Array): User => JSON.parse(Buffer.from(bytes).toString()),
+  };
+  const plain = { ...BY_CITY, codec };
+  equal(await isCityStored(await storeOfUsers(plain), plain), false);
+  const city = { by: 'address.city', version: 1, stored: true } as const;
+  const stored = { indexes: { city }, codec };
+  const directory = await storeOfUsers(stored);
+  ok(await isCityStored(directory, stored));
+  const edited = { ...codec, decode: (bytes: Uint8Array) => codec.decode(bytes) };
+  equal(await isCityStored(directory, { ...stored, codec: edited }), false);
+  await withStore(directory, async (tango) => {
+    await changeAndCheckpoint(tango, { codec });
+    equal(await (await usersOf(tango, { codec })).dropIndex('city'), false);
+  });
+});
+
+test('a subclass that decodes its values does not use the stored index', async () => {
+  class Moved extends TangoMap<number, User> {
+    protected override decoded(): User {
+      return userOf(1);
+    }
+  }
+  const directory = await storeOfUsers();
+  await withStore(directory, async (tango) => {
+    const users = await tango.object(Moved, 'users', BY_CITY);
+    deepEqual([...users.keys({ index: 'city', equals: '<city 1>' })], KEYS);
+    await users.set(8, userOf(7));
+    await tango.checkpoint();
+  });
+  ok(await isCityStored(directory));
+});
+
+test('a new index that does not fit beside an inherited index causes no checkpoint', async () => {
+  const limited = { logBytes: 2 ** 22, storageUnits: 1, replicas: 1 };
+  const directory = await storeOfUsers(BY_CITY, limited);
+  await withStore(directory, async (tango) => {
+    const users = await usersOf(tango);
+    const long = (n: number): User => ({ address: { city: `${n}`.padEnd(1000) }, tags: [] });
+    await Promise.all(KEYS.map((n) => users.set(n, long(n))));
+    await tango.vacuum();
+  });
+  await withStore(directory, (tango) => usersOf(tango, { indexes: { second: 'address.city' } }));
+  ok(await isCityStored(directory));
+});
+
+test.run();
