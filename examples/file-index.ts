@@ -28,7 +28,6 @@ const FILES_PER_PROGRESS_LINE = 1000;
 
 /** The task of the pool. Updates the records of some files, and returns how many files it had to hash. */
 export async function indexFiles(tango: Tango, { root, paths }: { root: string; paths: string[] }) {
-  // This thread makes no query, but its checkpoints store the index only if it declares the index.
   const files = await openFiles(tango);
   const changed: [path: string, record: FileRecord | undefined][] = [];
   for (const path of paths) {
@@ -100,21 +99,16 @@ async function scan(tango: Tango, root: string): Promise<void> {
   console.log(`${files.size} files in the index, ${hashed} hashed, ${gone.length} removed`);
 }
 
-const hashOf = (file: FileRecord) => (file.size > 0 ? file.hash : undefined);
-/** The index is stored, so that each run need not build it. Change the version whenever hashOf() changes. */
-const indexes = { hash: { by: hashOf, version: 1, stored: true } };
-
-/** Opens the map with an index of the hashes. The index leaves out empty files. */
 function openFiles(tango: Tango) {
-  return tango.sortedMap<string, FileRecord, 'hash'>('files', { indexes });
+  return tango.sortedMap<string, FileRecord, 'hash'>('files', { indexes: { hash: 'hash' } });
 }
 
 async function listDuplicates(tango: Tango): Promise<void> {
   const files = await openFiles(tango);
   let previous: string | undefined;
   // In the order of the index, files with the same content are adjacent.
-  for (const [, { hash }] of files.range({ index: 'hash' })) {
-    if (hash === previous) continue;
+  for (const [, { hash, size }] of files.range({ index: 'hash' })) {
+    if (hash === previous || size === 0) continue;
     previous = hash;
     const paths = files.find('hash', hash).map(([path]) => path);
     if (paths.length > 1) console.log(`duplicates: ${JSON.stringify(paths)}`);

@@ -29,11 +29,7 @@ type Reply = [status: number, body?: unknown];
 
 async function createHandler(tango: Tango): Promise<(request: IncomingMessage) => Promise<Reply>> {
   const users = await tango.map<string, User>('users', {
-    // Stored indexes speed up the start of a large map. Change a version whenever its function changes.
-    indexes: {
-      score: { by: (user) => user.score, version: 1, stored: true },
-      tag: { each: (user) => user.tags, version: 1, stored: true },
-    },
+    indexes: { score: 'score', tag: { each: 'tags' } },
   });
   const sessions = await tango.map<string, string>('sessions');
   // The rate limit's counts. A crash may lose the latest counts, but requests need not wait for the disk.
