@@ -17,25 +17,27 @@ export function normalizePaths(what: string, paths: unknown): Paths {
 
 /** Returns a function that reads the paths as `?.` would, but only from own properties. */
 export function readerOf(paths: Paths): (value: unknown) => unknown {
-  if (typeof paths !== 'string') {
-    const readers = paths.map(readerOf);
-    return (value) => readers.map((read) => read(value));
-  }
-  const names = namesOf('path', paths);
+  const all = [paths].flat().map((path) => namesOf('path', path));
+  if (typeof paths === 'string') return (value) => read(value, all[0]);
   return (value) => {
-    let found = value;
-    for (let i = 0; i < names.length; i++) {
-      if (found === undefined || found === null || !Object.hasOwn(found, names[i]))
-        return undefined;
-      found = (found as Record<string, unknown>)[names[i]];
-    }
-    return found;
+    const fields: unknown[] = [];
+    for (let i = 0; i < all.length; i++) fields.push(read(value, all[i]));
+    return fields;
   };
 }
 
 /** Returns a text for people, such as `[last, first]`. Different paths may have the same text. */
 export function showPaths(paths: Paths): string {
   return typeof paths === 'string' ? paths : `[${paths.join(', ')}]`;
+}
+
+function read(value: unknown, names: readonly string[]): unknown {
+  let found = value;
+  for (let i = 0; i < names.length; i++) {
+    if (found === undefined || found === null || !Object.hasOwn(found, names[i])) return undefined;
+    found = (found as Record<string, unknown>)[names[i]];
+  }
+  return found;
 }
 
 function namesOf(what: string, path: unknown): string[] {

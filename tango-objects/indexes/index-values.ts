@@ -79,7 +79,7 @@ export function sortTextFor(indexValue: ObjectKey): string {
   return value === undefined ? UNSORTABLE : sortTextOf(value);
 }
 
-/** Like orderedValue(), for a result of an index function that has not been encoded. */
-export function orderedResult(result: unknown): unknown {
-  return typeof result === 'object' ? orderedValue(encodeKey(result)) : normalizeIndexValue(result);
+/** Like orderedValue(), but faster for a primitive. `encoded` is the encoding of `result`. */
+export function orderedResult(result: unknown, encoded: ObjectKey): unknown {
+  return typeof result === 'object' ? orderedValue(encoded) : normalizeIndexValue(result);
 }
