@@ -59,18 +59,20 @@ test('a thread without the declaration reads only the changed entries', async ()
   ok(await isCityStored(directory));
 });
 
-test('the index outlives clear() if the map is large again at the next checkpoint', async () => {
-  const directory = await storeOfUsers();
-  await withStore(directory, async (tango) => {
-    const users = await usersOf(tango);
-    await tango.transact(() => {
-      users.clearSync();
-      for (const n of KEYS) users.setSync(n, userOf(3 * n));
+for (const drops of [false, true]) {
+  test(`a thread that clears and refills the map retains the index: drops=${drops}`, async () => {
+    const directory = await storeOfUsers();
+    await withStore(directory, async (tango) => {
+      const users = await usersOf(tango);
+      await users.clear();
+      await tango.checkpoint();
+      if (drops) await users.dropIndex('city');
+      await Promise.all(KEYS.map((n) => users.set(n, userOf(3 * n))));
+      await tango.checkpoint();
     });
-    await tango.checkpoint();
+    equal(await isCityStored(directory), !drops);
   });
-  ok(await isCityStored(directory));
-});
+}
 
 test('a vacuum in a thread without the map maintains the index, and erases old values', async () => {
   const directory = await storeOfUsers();

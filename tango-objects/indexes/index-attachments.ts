@@ -28,6 +28,8 @@ export class IndexAttachments<K, V> implements StoredIndexes {
   readonly #map: AttachingMap<K, V>;
   /** The argument of each call of drop() that is in progress. */
   readonly #dropping: string[] = [];
+  /** The attachments of the view's latest table. They apply if the last checkpoint has no table. */
+  #known: readonly Label[] = [];
 
   constructor(map: AttachingMap<K, V>) {
     this.#map = map;
@@ -35,6 +37,11 @@ export class IndexAttachments<K, V> implements StoredIndexes {
 
   get lacksStoredIndex(): boolean {
     return this.#map.declared()?.lacksStoredIndex ?? false;
+  }
+
+  /** Call it when the view has switched to a table. */
+  onTable(table: EntryTable): void {
+    this.#known = labelsOf(table);
   }
 
   wantedBytes(table: EntryTable): number {
@@ -48,14 +55,14 @@ export class IndexAttachments<K, V> implements StoredIndexes {
     const own = this.#map.declared()?.freezeStored() ?? [];
     const excluded = this.#notInherited();
     const earlier = isUnchanged || this.#map.reusesRows() ? table : undefined;
-    return (last) => {
+    return (last = this.#known) => {
       const labels = last.filter(({ name }) => !excluded.includes(name));
       return [...own, ...inherit(labels, earlier, isUnchanged)];
     };
   }
 
-  /** Implements map.dropIndex(). `table` is the view's table. */
-  async drop(name: string, table: EntryTable | undefined): Promise<boolean> {
+  /** Implements map.dropIndex(). */
+  async drop(name: string): Promise<boolean> {
     const { binding, declared } = this.#map;
     if (typeof name !== 'string') throw invalid('name', name, 'the name of an index');
     if (declared()?.storedNames.includes(name))
@@ -65,10 +72,11 @@ export class IndexAttachments<K, V> implements StoredIndexes {
         "an index that this thread does not store: remove it from the map's options",
       );
     const last = await binding.readLastTable((bytes) => labelsOf(new EntryTable(bytes)));
-    if (!(last ?? labelsOf(table)).some((one) => one.name === name)) return false;
+    if (!(last ?? this.#known).some((one) => one.name === name)) return false;
     this.#dropping.push(name);
     try {
       await binding.checkpoint();
+      this.#known = this.#known.filter((one) => one.name !== name);
     } finally {
       this.#dropping.splice(this.#dropping.indexOf(name), 1);
     }

@@ -27,15 +27,22 @@ export type FieldIndex<V = unknown> =
  * quotes: `'"sepal.length"'`. TypeScript checks the first name against `V`. See
  * docs/reference/objects.md#field-paths.
  */
-export type FieldPath<V = unknown> = [FirstName<V>] extends [never]
+export type FieldPath<V = unknown> = CheckedPath<V> | PlainName<V>;
+
+type CheckedPath<V> = [FirstName<V>] extends [never]
   ? string
   : FirstName<V> | `${FirstName<V>}.${string}`;
+
+/** Unlike CheckedPath, TypeScript can evaluate this for a type parameter, from its constraint. */
+type PlainName<V> = keyof { [Name in keyof V as Exclude<Name, NeedsQuotes>]: unknown } & string;
+
+type NeedsQuotes = '' | `"${string}` | `${string}.${string}`;
 
 /** The spellings of the fields of each member of the union `V`. */
 type FirstName<V> = V extends unknown ? Spelling<`${keyof V & (string | number)}`> : never;
 
 type Spelling<Name extends string> =
-  | (Name extends '' | `"${string}` | `${string}.${string}` ? never : Name)
+  | Exclude<Name, NeedsQuotes>
   | (Name extends `${string}${'"' | '\\' | '\n'}${string}`
       ? `"${string}\\${string}"`
       : `"${Name}"`);

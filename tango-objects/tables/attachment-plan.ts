@@ -19,11 +19,11 @@ export interface StoredIndexes {
   readonly lacksStoredIndex: boolean;
   /** Returns the size of the indexes that should be stored. */
   wantedBytes(table: EntryTable): number;
-  /** Call it when the view is frozen. Pass the attachments in the last checkpoint to the result. */
+  /** Call it when the view is frozen. The result takes the attachments of the last checkpoint's table. */
   freeze(
     table: EntryTable | undefined,
     isUnchanged: boolean,
-  ): (last: readonly Label[]) => AttachmentPlan;
+  ): (last: readonly Label[] | undefined) => AttachmentPlan;
 }
 
 /** Runs `pass`, which must deliver all `size` entries to the collector, and returns the attachments. */

@@ -41,7 +41,8 @@ interface User {
   'a.b': number;
 }
 
-export async function fieldIndexes(tango: Tango): Promise<void> {
+export async function fieldIndexes<V extends User>(tango: Tango): Promise<void> {
+  await tango.map<string, V>('generic', { indexes: { name: 'name' } });
   await tango.map<string, User>('users', {
     indexes: {
       city: 'address.city',
