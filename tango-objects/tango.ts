@@ -35,6 +35,7 @@ import { TangoLedgers } from './ledgers/tango-ledgers.ts';
 import { TangoList } from './list/tango-list.ts';
 import type { LockOptions, TangoLock } from './lock/tango-lock.ts';
 import type { IndexedMapOptions } from './map/map-options.ts';
+import { MapView } from './map/map-view.ts';
 import type { TangoLogMap } from './map/tango-log-map.ts';
 import type { TangoMap } from './map/tango-map.ts';
 import { TangoSortedMap } from './map/tango-sorted-map.ts';
@@ -308,6 +309,27 @@ export class Tango extends RuntimeTango {
   rename(from: string, to: string): Promise<void> {
     if (this.world.transactions.isInBody) throw inTransactionError('tango.rename()');
     return timeSliced(this.world.hosted.rename(from, to));
+  }
+
+  /**
+   * Removes a stored index of an open map, by writing a checkpoint without it. If no index of this name is
+   * stored, it writes nothing and resolves to false. A thread that still declares the index stores it again.
+   *
+   * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map, or was opened with a stored index of this name.
+   * @throws `ERR_UNSUPPORTED` in a transaction, or if the map belongs to a snapshot.
+   * @throws `ERR_LOG_FULL` and the other errors of {@link Tango.checkpoint}.
+   * @example
+   * ```js
+   * const users = await tango.map('users');
+   * console.log(await tango.dropIndex(users, 'city')); // false
+   * ```
+   */
+  dropIndex<K, V, I extends string>(
+    map: TangoMap<K, V, I> | TangoSortedMap<K, V, I>,
+    name: string,
+  ): Promise<boolean> {
+    if (this.world.transactions.isInBody) throw inTransactionError('tango.dropIndex()');
+    return timeSliced(MapView.dropIndexOf(map, name));
   }
 
   /**

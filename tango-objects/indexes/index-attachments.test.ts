@@ -66,7 +66,7 @@ for (const drops of [false, true]) {
       const users = await usersOf(tango);
       await users.clear();
       await tango.checkpoint();
-      if (drops) await users.dropIndex('city');
+      if (drops) await tango.dropIndex(users, 'city');
       await Promise.all(KEYS.map((n) => users.set(n, userOf(3 * n))));
       await tango.checkpoint();
     });
@@ -100,14 +100,14 @@ test('dropIndex() removes one index, and a view on an older table does not resto
   await withStore(directory, async (tango) => {
     await using lagging = await attachLagging(tango);
     const users = await usersOf(tango);
-    equal(await users.dropIndex('city'), true);
+    equal(await tango.dropIndex(users, 'city'), true);
     await lagging.checkpoint();
     await changeAndCheckpoint(lagging);
     const checkpoints = () => viewsOf(tango).client.memory.counters.sumOf('checkpoints');
     const before = checkpoints();
-    equal(await users.dropIndex('city'), false);
+    equal(await tango.dropIndex(users, 'city'), false);
     equal(checkpoints(), before);
-    equal(await users.dropIndex('other'), true);
+    equal(await tango.dropIndex(users, 'other'), true);
   });
   equal(await isCityStored(directory), false);
 });
@@ -116,7 +116,7 @@ test('a thread that has dropped an index maintains it once it is stored again', 
   const directory = await storeOfUsers();
   await withStore(directory, async (tango) => {
     await using other = await attach(tango.handle);
-    await (await usersOf(tango)).dropIndex('city');
+    await tango.dropIndex(await usersOf(tango), 'city');
     await changeAndCheckpoint(other, BY_CITY);
     await changeAndCheckpoint(tango);
   });
@@ -125,17 +125,20 @@ test('a thread that has dropped an index maintains it once it is stored again', 
 
 test('dropIndex() rejects a declared index, and a map that cannot write a checkpoint', async () => {
   const directory = await storeOfUsers();
-  const closed = await withStore(directory, async (tango) => {
+  const dropLater = await withStore(directory, async (tango) => {
     const users = await usersOf(tango, BY_CITY);
     for (const name of ['city', undefined])
-      await rejects(users.dropIndex(name as string), { code: 'ERR_INVALID_ARGUMENT' });
-    throws(() => tango.transactSync(() => void users.dropIndex('a')), { code: 'ERR_UNSUPPORTED' });
+      await rejects(tango.dropIndex(users, name as string), { code: 'ERR_INVALID_ARGUMENT' });
+    throws(() => tango.transactSync(() => void tango.dropIndex(users, 'a')), {
+      code: 'ERR_UNSUPPORTED',
+    });
     const past = await (await tango.at(await tango.log.tail())).map('users');
-    await rejects(past.dropIndex('city'), { code: 'ERR_UNSUPPORTED' });
-    return users;
+    await rejects(tango.dropIndex(past, 'city'), { code: 'ERR_UNSUPPORTED' });
+    await rejects(tango.dropIndex('users' as never, 'a'), { code: 'ERR_INVALID_ARGUMENT' });
+    return () => tango.dropIndex(users, 'a');
   });
-  await rejects(closed.dropIndex('a'), { code: 'ERR_CLOSED' });
-  const drop = async (tango: Tango) => (await usersOf(tango)).dropIndex('city');
+  await rejects(dropLater, { code: 'ERR_CLOSED' });
+  const drop = async (tango: Tango) => tango.dropIndex(await usersOf(tango), 'city');
   await rejects(withStore(directory, drop, { readOnly: true }), { code: 'ERR_READ_ONLY' });
   await using inMemory = await open();
   equal(await drop(inMemory), false);
@@ -156,7 +159,7 @@ test('a map with a codec follows the rules for functions', async () => {
   equal(await isCityStored(directory, { ...stored, codec: edited }), false);
   await withStore(directory, async (tango) => {
     await changeAndCheckpoint(tango, { codec });
-    equal(await (await usersOf(tango, { codec })).dropIndex('city'), false);
+    equal(await tango.dropIndex(await usersOf(tango, { codec }), 'city'), false);
   });
 });
 

@@ -61,7 +61,7 @@ export class IndexAttachments<K, V> implements StoredIndexes {
     };
   }
 
-  /** Implements map.dropIndex(). */
+  /** Implements Tango.dropIndex. */
   async drop(name: string): Promise<boolean> {
     const { binding, declared } = this.#map;
     if (typeof name !== 'string') throw invalid('name', name, 'the name of an index');

@@ -5,7 +5,7 @@
  * index. With `{ each }`, the entry is indexed under every element of the array or set in that field.
  *
  * On a large map without a `codec`, the index is shared and stored by default, and needs no `version`. Every
- * thread then maintains it, until {@link TangoMap.dropIndex} removes it.
+ * thread then maintains it, until {@link Tango.dropIndex} removes it.
  *
  * @example
  * ```js

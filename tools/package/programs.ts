@@ -65,6 +65,8 @@ export async function fieldIndexes<V extends User>(tango: Tango): Promise<void> 
   await tango.map<string, any>('any', { indexes: { a: 'x.y' } });
   const untyped = await tango.map('untyped', { indexes: { city: 'address.city' } });
   await untyped.set(1, 2);
+  await tango.dropIndex(untyped, 'town');
+  await tango.dropIndex(await tango.sortedMap<string, User>('sorted'), 'town');
   // @ts-expect-error: an index that was not declared
   untyped.find('town', 'Rome');
 }

@@ -71,6 +71,7 @@ function tangoCalls(tango: Tango, position: number): Calls {
     object: () => tango.object(TangoMap, 'map'),
     queue: () => tango.queue('queue'),
     register: () => tango.register('register'),
+    dropIndex: () => tango.dropIndex(wrong<TangoMap>(), 'nothing'),
     rename: () => tango.rename('nothing', 'other'),
     set: () => tango.set('set'),
     sortedMap: () => tango.sortedMap('sorted'),
