@@ -10,7 +10,8 @@ import { directoryError, hasStore } from '../../runtime/store/locks/store-direct
 
 /** The subfolder in which the store is built. If an import is killed, the next import removes the folder. */
 const UNFINISHED = 'import.unfinished';
-export const RECORDS_HINT = 'to load your own CSV or JSON into a map, use --map NAME --key FIELD';
+export const RECORDS_HINT =
+  'to load your own CSV or JSON into a map, use --map NAME --key FIELD (the key is optional)';
 
 /**
  * Calls `build`, which must leave a closed store in `folder`. If anything fails, no store is left behind.

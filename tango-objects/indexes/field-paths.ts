@@ -40,7 +40,8 @@ function read(value: unknown, names: readonly string[]): unknown {
   return found;
 }
 
-function namesOf(what: string, path: unknown): string[] {
+/** Splits a path into property names. Throws ERR_INVALID_ARGUMENT. */
+export function namesOf(what: string, path: unknown): string[] {
   const names = typeof path === 'string' ? path.match(NAME) : null;
   if (names === null || names.join('.') !== path) throw invalid(what, path, EXPECTED);
   try {
@@ -50,6 +51,6 @@ function namesOf(what: string, path: unknown): string[] {
   }
 }
 
-function pathOf(names: readonly string[]): string {
+export function pathOf(names: readonly string[]): string {
   return names.map((name) => (/^$|^"|\./.test(name) ? JSON.stringify(name) : name)).join('.');
 }

@@ -1,18 +1,14 @@
 /** Finds the delimiter and the header of a CSV or TSV file, and names its columns. */
 import { show } from '../../../common/arguments.ts';
-import { type Dialect, firstRow } from './csv-rows.ts';
+import { type Dialect, firstRow, type Header, isBlank, widthOf } from './csv-rows.ts';
+import { headerByShape } from './csv-shape.ts';
 import { HEAD_LENGTH_MAX, LINE_BREAKS } from './input-text.ts';
 import { folded, inputError, listFields, type Note, type RecordOptions } from './record.ts';
+import { splitKey } from './record-keys.ts';
 
 /** The header is searched for within this many lines. */
 export const HEAD_LINES_MAX = 50;
 const DELIMITERS = [',', '\t', ';', '|'];
-
-export interface Header {
-  readonly dialect: Dialect;
-  /** The number of lines above the header. */
-  readonly skipped: number;
-}
 
 /** A line, split at one of the possible delimiters. */
 interface Candidate extends Header {
@@ -23,39 +19,69 @@ interface Candidate extends Header {
   tableEnd: number;
 }
 
-/**
- * Chooses the first row that contains the key's name and is wider than every row above it. A title is thus
- * skipped, but a record that happens to contain the name is not mistaken for the header.
- *
- * If no such row exists, returns the most likely header, whose fields the error message then lists.
- */
+/** Finds the header by the names in `--key`, or else by the shape of the rows and the names in `--type`. */
 export function findHeader(head: string, options: RecordOptions): Header {
-  const { key, delimiter, headerLine, quotes = true } = options;
+  const { key, type, delimiter = ',', quotes = true } = options;
   const lines = head.slice(0, HEAD_LENGTH_MAX).split(LINE_BREAKS, HEAD_LINES_MAX);
-  const starts = headerLine === undefined ? [...lines.keys()] : [0];
-  const candidates = (delimiter === undefined ? DELIMITERS : [delimiter])
-    .flatMap((tried) => candidatesOf(lines, starts, { delimiter: tried, quotes }))
-    .sort((a, b) => a.skipped - b.skipped || b.width - a.width);
-  const tables = candidates.filter(
-    ({ width, skipped, tableEnd }) => width > 1 && tableEnd > skipped,
+  if (key === undefined) {
+    const named = type && headerWith([...type.keys()], lines, options);
+    const isCut = head.length > HEAD_LENGTH_MAX && lines.length > 1;
+    return named ?? headerByShape(isCut ? lines.slice(0, -1) : lines, options);
+  }
+  const [whole, names] = [headerWith([key], lines, options), splitKey(key)];
+  const split = names.length > 1 ? headerWith(names, lines, options) : undefined;
+  // The header `a,b` is also a single name if it is split at another delimiter. The records then decide.
+  const hasColumns = (header: Header): boolean =>
+    lines.slice(header.skipped + 1).some((line) => line.includes(header.dialect.delimiter));
+  const found = whole?.width === 1 && split && hasColumns(split) ? split : (whole ?? split);
+  if (found !== undefined) return found;
+  // The error message lists the fields of the most likely header.
+  const candidates = allCandidates(lines, options);
+  return (
+    candidates.find(isTable) ?? candidates[0] ?? { dialect: { delimiter, quotes }, skipped: 0 }
   );
+}
+
+/**
+ * Chooses the first row that contains all `names` and is wider than every row above it. A title is thus
+ * skipped, but a record that happens to contain the names is not mistaken for the header.
+ */
+function headerWith(
+  names: readonly string[],
+  lines: readonly string[],
+  options: RecordOptions,
+): Candidate | undefined {
+  const candidates = allCandidates(lines, options);
+  const tables = candidates.filter(isTable);
   // A record such as `2,en|id|fr` looks like a header if it is split at another delimiter.
   const isRecord = ({ dialect, skipped }: Candidate): boolean =>
     tables.some(
       (table) => table.dialect !== dialect && table.skipped < skipped && skipped <= table.tableEnd,
     );
-  const withKey = candidates.filter(
-    (row) => row.cells.map(folded).includes(folded(key)) && !isRecord(row),
+  const named = candidates.filter(
+    (row) => names.every((name) => hasName(row.cells, name)) && !isRecord(row),
   );
-  const [first] = withKey;
-  if (first === undefined)
-    return (
-      tables[0] ?? candidates[0] ?? { dialect: { delimiter: delimiter ?? ',', quotes }, skipped: 0 }
-    );
-  // The key's name alone is a title if a wider header follows it directly.
+  const [first] = named;
+  // A name alone is a title if a wider header follows it directly.
   const isNext = ({ skipped }: Candidate): boolean =>
     lines.slice(first.skipped + 1, skipped).every(isBlank);
-  return withKey.find((row) => row.width > 1 && isNext(row)) ?? first;
+  return named.find((row) => row.width > 1 && isNext(row)) ?? first;
+}
+
+export function hasName(cells: readonly string[], name: string): boolean {
+  return cells.map(folded).includes(folded(name));
+}
+
+function isTable({ width, skipped, tableEnd }: Candidate): boolean {
+  return width > 1 && tableEnd > skipped;
+}
+
+function allCandidates(lines: readonly string[], options: RecordOptions): Candidate[] {
+  const { delimiter, headerLine, quotes = true } = options;
+  const starts = headerLine === undefined ? [...lines.keys()] : [0];
+  return (delimiter === undefined ? DELIMITERS : [delimiter])
+    .flatMap((tried) => candidatesOf(lines, starts, { delimiter: tried, quotes }))
+    .sort((a, b) => a.skipped - b.skipped || b.width - a.width);
 }
 
 /** Returns the rows that start at one of `starts`, and are wider than every row above them. */
@@ -71,7 +97,7 @@ function candidatesOf(
     const cells =
       firstRow(lines.slice(skipped).join('\n'), dialect) ??
       lines[skipped].replaceAll('"', '').split(dialect.delimiter);
-    const width = cells.findLastIndex((cell) => !isBlank(cell)) + 1;
+    const width = widthOf(cells);
     if (width > (candidates.at(-1)?.width ?? 0)) {
       table = { dialect, skipped, cells, width, tableEnd: skipped };
       candidates.push(table);
@@ -88,10 +114,6 @@ export function defaultName(column: number, header: readonly string[]): string {
   return name;
 }
 
-export function isBlank(cell: string): boolean {
-  return cell.trim() === '';
-}
-
 /**
  * Returns the field name of each column, or '' for a column without a name. A column that `--key` or
  * `--type` refers to gets the spelling of that flag.
@@ -104,8 +126,9 @@ export function nameColumns(
   const names = cells.map((cell) => cell.trim());
   const written = names.map((name, column) => name || defaultName(column, names));
   const chosen = new Set<number>();
-  for (const name of new Set([options.key, ...(options.type?.keys() ?? [])])) {
-    const column = findColumn(written, name, name === options.key ? '--key' : '--type');
+  const keyNames = keyNamesIn(written, options);
+  for (const name of new Set([...keyNames, ...(options.type?.keys() ?? [])])) {
+    const column = findColumn(written, name, keyNames.includes(name) ? '--key' : '--type');
     if (chosen.has(column))
       throw inputError(`the flags spell one field as ${show(names[column])} and as ${show(name)}`);
     chosen.add(column);
@@ -119,6 +142,12 @@ export function nameColumns(
     if (name !== '') seen.add(name);
   }
   return names;
+}
+
+/** Returns the names that `--key` refers to. A column with the flag's whole text takes precedence. */
+export function keyNamesIn(header: readonly string[], { key }: RecordOptions): string[] {
+  if (key === undefined) return [];
+  return hasName(header, key) ? [key] : splitKey(key);
 }
 
 function findColumn(names: readonly string[], wanted: string, flag: '--key' | '--type'): number {

@@ -1,18 +1,28 @@
 /** Reads the records of a CSV or TSV file: one object per row, with the field names of the header. */
 import { show } from '../../../common/arguments.ts';
 import { count } from '../../../common/text/numbers.ts';
-import { defaultName, findHeader, HEAD_LINES_MAX, isBlank, nameColumns } from './csv-header.ts';
-import { csvRows } from './csv-rows.ts';
-import { convertFields } from './field-types.ts';
+import {
+  defaultName,
+  findHeader,
+  HEAD_LINES_MAX,
+  hasName,
+  keyNamesIn,
+  nameColumns,
+} from './csv-header.ts';
+import { csvRows, isBlank, type Row } from './csv-rows.ts';
+import { FieldConverter } from './field-types.ts';
 import { countLineBreaks, peekText, skipLines } from './input-text.ts';
 import {
   atLine,
-  folded,
+  type Fields,
   type InputRecord,
   inputError,
+  isTotals,
+  listFields,
   type Note,
   type RecordBatches,
   type RecordOptions,
+  withTotalsRemedy,
 } from './record.ts';
 
 export async function* csvRecords(
@@ -26,21 +36,33 @@ export async function* csvRecords(
   const { dialect, skipped } = findHeader(head, options);
   if (skipped > 0) note(`skipped ${count(skipped, 'line')} above the header`);
   let columns: Columns | undefined;
+  let last: Row | undefined;
   for await (const rows of csvRows(skipLines(all, skipped), dialect, headerLine + skipped)) {
-    const records: InputRecord[] = [];
-    for (const { line, cells } of rows) {
-      if (cells.every(isBlank)) continue;
-      try {
-        if (columns !== undefined) records.push({ line, fields: columns.fieldsOf(cells) });
-        else columns = new Columns(cells, { ...options, ...dialect }, note);
-      } catch (error) {
-        throw atLine(line, error);
-      }
-    }
-    if (records.length > 0) yield records;
+    const filled = rows.filter(({ cells }) => !cells.every(isBlank));
+    if (filled.length === 0) continue;
+    columns ??= columnsOf(filled.shift()!, { ...options, ...dialect }, note);
+    last = filled.at(-1);
+    if (last !== undefined) yield filled.map(columns.recordOf, columns);
   }
   if (columns === undefined)
     throw inputError(`the input has no header at or after line ${headerLine}`);
+  if (last !== undefined && isTotals(last.cells))
+    note(
+      `the last row, on line ${last.line}, starts with "Total", and is imported like any other record`,
+    );
+}
+
+function columnsOf({ line, cells }: Row, options: RecordOptions, note: Note): Columns {
+  // No name confirms this header, and a title can have the same shape.
+  if ((options.key ?? options.type ?? options.headerLine) === undefined) {
+    const fields = listFields(undefined, cells.map((cell) => cell.trim()).filter(Boolean));
+    note(`line ${line} is the header (if it is a title, use --header-line): ${fields}`);
+  }
+  try {
+    return new Columns(cells, options, note);
+  } catch (error) {
+    throw atLine(line, error);
+  }
 }
 
 /** Converts the rows below a header to objects. */
@@ -48,13 +70,14 @@ class Columns {
   readonly #header: readonly string[];
   readonly #names: readonly string[];
   /** An object with all named fields. In a copy, even `__proto__` can be assigned like any property. */
-  readonly #template: Record<string, unknown>;
+  readonly #template: Fields;
   /** The fewest cells of a row. A row may omit the unnamed columns at the end. */
   readonly #cellsMin: number;
   /** The names given to the unnamed columns that have had a value. */
   readonly #givenNames: string[] = [];
   readonly #options: RecordOptions;
   readonly #note: Note;
+  readonly #converter: FieldConverter;
   #isFirstRow = true;
 
   constructor(header: readonly string[], options: RecordOptions, note: Note) {
@@ -64,9 +87,18 @@ class Columns {
     this.#cellsMin = this.#names.findLastIndex(Boolean) + 1;
     this.#options = options;
     this.#note = note;
+    this.#converter = new FieldConverter(options, note);
   }
 
-  fieldsOf(row: readonly string[]): Record<string, unknown> {
+  recordOf({ line, cells }: Row): InputRecord {
+    try {
+      return { line, fields: this.#fieldsOf(cells) };
+    } catch (error) {
+      throw atLine(line, withTotalsRemedy(error, cells));
+    }
+  }
+
+  #fieldsOf(row: readonly string[]): Fields {
     this.#check(row);
     const cells = this.#options.trim ? row.map((cell) => cell.trim()) : row;
     this.#noteDoubts(row);
@@ -77,7 +109,7 @@ class Columns {
       else if (!isBlank(cells[column]))
         fields[(this.#givenNames[column] ??= this.#giveName(column))] = cells[column];
     }
-    convertFields(fields, this.#options);
+    this.#converter.convert(fields);
     return fields;
   }
 
@@ -102,8 +134,11 @@ class Columns {
 
   /** Notes the signs that a valid file may not mean what its author intended. */
   #noteDoubts(cells: readonly string[]): void {
-    const { key, delimiter } = this.#options;
-    if (this.#isFirstRow && cells.map(folded).includes(folded(key)))
+    const { delimiter } = this.#options;
+    if (
+      this.#isFirstRow &&
+      keyNamesIn(this.#names, this.#options).some((name) => hasName(cells, name))
+    )
       this.#note(
         "the first record contains the key's name; if it is the header, use --header-line",
       );
@@ -111,8 +146,9 @@ class Columns {
     for (const cell of cells) {
       if (delimiter === '\t' && cell.includes('\t'))
         this.#note('quotes enclose a tab; if they are ordinary characters, use --no-quotes');
+      if (cell === '' || (cell[0] !== ' ' && cell[cell.length - 1] !== ' ')) continue;
       if (cell.startsWith(' "')) this.#note('quotes that follow a space are stored as text');
-      if (!this.#options.trim && (cell.startsWith(' ') || cell.endsWith(' ')))
+      if (!this.#options.trim)
         this.#note('some cells start or end with spaces, which only --trim removes from text');
     }
   }
@@ -126,5 +162,6 @@ class Columns {
 
 /** Removes what differs between the headers of concatenated files, such as a byte-order mark. */
 function simplified(cell: string): string {
-  return cell.trim().replaceAll('"', '').toLowerCase();
+  const text = cell.trim().toLowerCase();
+  return text.includes('"') ? text.replaceAll('"', '') : text;
 }

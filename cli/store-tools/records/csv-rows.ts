@@ -15,6 +15,19 @@ export interface Row {
   readonly cells: readonly string[];
 }
 
+export interface Header {
+  readonly dialect: Dialect;
+  /** The number of lines above the header. */
+  readonly skipped: number;
+}
+
+export interface SampleRow {
+  /** The indexes of the row's first line, and of the line after its last. */
+  readonly start: number;
+  readonly end: number;
+  readonly cells: readonly string[];
+}
+
 interface ParsedRow {
   readonly cells: string[];
   /** The row's text in the input, without the line break at its end. */
@@ -22,6 +35,8 @@ interface ParsedRow {
   readonly error: Papa.ParseError | undefined;
 }
 
+/** Text of this length cannot exceed the limit of a record, because a character has at most three bytes. */
+const SHORT_LENGTH_MAX = RECORD_BYTES_MAX / 3;
 const QUOTE_REMEDY =
   'write a quote inside a quoted cell as "", or use --no-quotes if no cell is quoted';
 
@@ -48,6 +63,14 @@ export async function* csvRows(
   for await (const chunk of chunks) {
     pending += chunk;
     if (pending.length <= parseAtLength) continue;
+    const end = pending.lastIndexOf('\n') + 1;
+    const lines =
+      pending.length <= SHORT_LENGTH_MAX && tryParseLines(pending.slice(0, end), dialect);
+    if (lines) {
+      [pending, parseAtLength] = [pending.slice(end), 0];
+      yield lines.map((cells) => ({ line: line++, cells }));
+      continue;
+    }
     const rows = parseRows(pending, dialect);
     // The last row may continue in the next chunk. Doubling keeps the time linear in the length of that row.
     pending = rows.pop()?.text ?? '';
@@ -62,6 +85,39 @@ export async function* csvRows(
 export function firstRow(text: string, dialect: Dialect): string[] | undefined {
   const [{ cells, error }] = parseRows(text, dialect, 1);
   return error === undefined ? cells : undefined;
+}
+
+/** Splits the first lines of a file, which may include a title with stray quotes, and end inside a cell. */
+export function sampleRows(lines: readonly string[], dialect: Dialect): SampleRow[] {
+  const rows: SampleRow[] = [];
+  for (let start = 0; start < lines.length; start = rows[rows.length - 1].end) {
+    const [{ cells, text, error }] = parseRows(`${lines.slice(start).join('\n')}\n`, dialect, 1);
+    if (error === undefined) rows.push({ start, end: start + 1 + countLineBreaks(text), cells });
+    else if (error.code === 'MissingQuotes' && start > 0) break;
+    else rows.push({ start, end: start + 1, cells: lines[start].split(dialect.delimiter) });
+  }
+  return rows;
+}
+
+export function isBlank(cell: string): boolean {
+  return cell.trim() === '';
+}
+
+/** Returns the number of cells up to the last cell that is not empty. */
+export function widthOf(cells: readonly string[]): number {
+  return cells.findLastIndex((cell) => !isBlank(cell)) + 1;
+}
+
+/**
+ * Returns the cells of complete lines if each line is a valid row. It is faster than parseRows(), which needs
+ * a callback to learn where each row ends.
+ */
+function tryParseLines(input: string, { delimiter, quotes }: Dialect): string[][] | undefined {
+  const normal = input.replace(/\r\n?/g, '\n');
+  const config = { delimiter, newline: '\n', fastMode: !quotes } as const;
+  const { data, errors } = Papa.parse<string[]>(`\ufeff${normal}`, config);
+  const areLines = errors.length === 0 && data.length === countLineBreaks(normal) + 1;
+  return areLines ? data.slice(0, -1) : undefined;
 }
 
 /**

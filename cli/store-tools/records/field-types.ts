@@ -1,76 +1,76 @@
-/** Converts the fields that `--type` names. Text that could have several meanings is rejected. */
+/** Applies `--null` and `--type` to records. Text that could have several meanings is rejected. */
 import { show } from '../../../common/arguments.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { parseIsoTime } from '../../../tango-objects/export/json-notation.ts';
-import { exactNumber, isInteger, parseJson } from './json-values.ts';
-import { type FieldType, inputError, type RecordOptions } from './record.ts';
+import { DateReader } from './date-text.ts';
+import { parseJson } from './json-values.ts';
+import { NumberReader } from './number-text.ts';
+import {
+  type Fields,
+  type FieldType,
+  inputError,
+  type Note,
+  type RecordOptions,
+  showFlag,
+} from './record.ts';
 
-type Parse = (text: string, options: RecordOptions) => unknown;
+/** What programs and people commonly write for a missing value. */
+export const NULL_LIKE =
+  /^(?:[#(<[]?(?:n[/.]?a\.?|na[nt]|null|nil|none|missing|unknown)[!)>\]]?|\\N|[-–—.?:*]{1,3}|0000-00.*)$/i;
 
-const PARSERS: Record<Exclude<FieldType, 'string'>, Parse> = {
-  number: parseNumber,
-  bigint: parseBigInt,
-  boolean: parseBoolean,
-  date: parseDate,
-  json: parseJson,
-};
-const NUMBERS = {
-  '.': /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i,
-  ',': /^[+-]?(?:\d+(?:,\d*)?|,\d+)(?:e[+-]?\d+)?$/i,
-};
+/** Converts the records of one input. */
+export class FieldConverter {
+  readonly #types: readonly (readonly [string, FieldType])[];
+  readonly #nulls: ReadonlySet<unknown>;
+  readonly #parsers: Record<Exclude<FieldType, 'string'>, (text: string) => unknown>;
 
-/** Replaces the values of the typed fields. */
-export function convertFields(fields: Record<string, unknown>, options: RecordOptions): void {
-  for (const [name, type] of options.type ?? []) {
-    if (!Object.hasOwn(fields, name)) continue;
-    try {
-      fields[name] = convert(fields[name], type, options);
-    } catch (error) {
-      if (!(error instanceof TangoError)) throw error;
-      const text = `the field ${show(name)} cannot be read as ${type}: value=${show(fields[name])}`;
-      throw inputError(`${text}; ${error.message}`);
+  constructor(options: RecordOptions, note: Note) {
+    const [numbers, dates] = [new NumberReader(options), new DateReader(options, note)];
+    this.#types = [...(options.type ?? [])];
+    this.#nulls = new Set(options.null);
+    this.#parsers = {
+      number: (text) => numbers.readNumber(text),
+      bigint: (text) => numbers.readBigInt(text),
+      boolean: parseBoolean,
+      date: (text) => dates.read(text),
+      json: (text) => parseJson(text, options),
+    };
+  }
+
+  /** Replaces the values in place. */
+  convert(fields: Fields): void {
+    if (this.#nulls.size > 0)
+      for (const name of Object.keys(fields))
+        if (this.#nulls.has(fields[name])) fields[name] = null;
+    for (const [name, type] of this.#types) {
+      if (!Object.hasOwn(fields, name)) continue;
+      try {
+        fields[name] = this.#valueOf(fields[name], type);
+      } catch (error) {
+        if (!(error instanceof TangoError)) throw error;
+        const text = `the field ${show(name)} cannot be read as ${type}: value=${show(fields[name])}`;
+        throw inputError(`${text}; ${nullRemedy(fields[name]) ?? error.message}`);
+      }
     }
   }
-}
 
-/** Only a JSON input has values other than strings. */
-function convert(value: unknown, type: FieldType, options: RecordOptions): unknown {
-  if (value === null || typeof value === type) return value;
-  if (type === 'json' && typeof value !== 'string') return value;
-  if (typeof value === 'object') throw inputError('an object or array cannot be converted');
-  const text = String(value).trim();
-  if (type === 'string') return text;
-  return text === '' ? null : PARSERS[type](text, options);
-}
-
-function parseNumber(text: string, { decimal, delimiter }: RecordOptions): number {
-  // Spreadsheets use semicolons in the countries where a point separates thousands.
-  if (decimal === undefined && delimiter === ';' && /^[+-]?[1-9]\d{0,2}\.\d{3}$/.test(text))
-    throw inputError('the point may separate thousands: remove it, or confirm it with --decimal .');
-  const mark = decimal ?? '.';
-  if (!NUMBERS[mark].test(text)) {
-    const hint = NUMBERS[','].test(text) ? '; only if this is a fraction, use --decimal ,' : '';
-    throw inputError(`write it like 1234${mark}5, without units or thousands separators${hint}`);
+  /** Only a JSON input has values other than strings. */
+  #valueOf(value: unknown, type: FieldType): unknown {
+    if (value === null || typeof value === type) return value;
+    if (type === 'json' && typeof value !== 'string') return value;
+    if (typeof value === 'object') throw inputError('an object or array cannot be converted');
+    const text = String(value).trim();
+    if (type === 'string') return text;
+    return text === '' || this.#nulls.has(text) ? null : this.#parsers[type](text);
   }
-  const number = exactNumber(text.replace(',', '.'));
-  if (number !== undefined) return number;
-  throw inputError('a JavaScript number cannot represent it, so use the type bigint or string');
 }
 
-function parseBigInt(text: string): bigint {
-  if (isInteger(text)) return BigInt(text);
-  throw inputError('write only digits, with an optional sign');
+function nullRemedy(value: unknown): string | undefined {
+  if (typeof value !== 'string' || !NULL_LIKE.test(value.trim())) return undefined;
+  return `if it stands for a missing value, use ${showFlag('--null', value.trim())}`;
 }
 
 function parseBoolean(text: string): boolean {
   if (/^(?:true|t|yes|y|1)$/i.test(text)) return true;
   if (/^(?:false|f|no|n|0)$/i.test(text)) return false;
   throw inputError('write true or false, yes or no, or 1 or 0');
-}
-
-function parseDate(text: string): Date {
-  const date = parseIsoTime(/^\d{4}-\d\d-\d\d$/.test(text) ? `${text}Z` : text);
-  if (typeof date !== 'string') return date;
-  const time = 'a time in whole milliseconds with Z or an offset, such as 2026-01-31T12:00:00Z';
-  throw inputError(`write a valid day such as 2026-01-31, or ${time}`);
 }

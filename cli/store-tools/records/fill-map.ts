@@ -1,23 +1,24 @@
 /** Writes records into an empty map, and checks that each has a key of its own. */
-import { show } from '../../../common/arguments.ts';
+import { keyIdOf } from '../../../tango-objects/collections/keyed-map.ts';
 import type { TangoMap } from '../../../tango-objects/map/tango-map.ts';
 import type { Reserve } from './add-map.ts';
-import { atLine, type InputRecord, inputError, listFields } from './record.ts';
+import { atLine, type InputRecord } from './record.ts';
+import type { RecordKeys } from './record-keys.ts';
 
 /** The most changes in flight. */
 const PENDING_MAX = 1024;
 
 export class MapFiller {
   readonly #map: TangoMap<unknown, unknown>;
-  readonly #keyField: string;
+  readonly #keys: RecordKeys;
   readonly #reserve: Reserve | undefined;
   /** The line of each record, in the order of the map's entries. */
   readonly #lines: number[] = [];
 
-  constructor(map: TangoMap<unknown, unknown>, keyField: string, reserve: Reserve | undefined) {
+  constructor(map: TangoMap<unknown, unknown>, keys: RecordKeys, reserve: Reserve | undefined) {
     this.#reserve = reserve;
     this.#map = map;
-    this.#keyField = keyField;
+    this.#keys = keys;
   }
 
   /** The number of records added so far. */
@@ -25,54 +26,45 @@ export class MapFiller {
     return this.#lines.length;
   }
 
-  /** Adds the records. The previous call must have finished. */
+  /** Adds the records. The previous call must have finished. After an error, the map must be discarded. */
   async add(records: readonly InputRecord[]): Promise<void> {
     for (let start = 0; start < records.length; start += PENDING_MAX) {
-      const first = this.count;
-      const entries = this.#entriesOf(records.slice(start, start + PENDING_MAX));
-      const changes = Array.from(entries, ([key, fields]) => this.#map.set(key, fields));
-      for (const [index, result] of (await Promise.allSettled(changes)).entries()) {
-        if (result.status === 'rejected') throw this.#atRecord(first + index, result.reason);
-      }
+      const [first, batch] = [this.count, records.slice(start, start + PENDING_MAX)];
+      const keys = batch.map((record) => this.#register(record));
+      const changes = batch.map(({ fields }, index) => this.#map.set(keys[index], fields));
+      await Promise.all(changes).catch(async () => {
+        for (const [index, result] of (await Promise.allSettled(changes)).entries())
+          if (result.status === 'rejected') throw this.#atRecord(first + index, result.reason);
+      });
+      // The size reveals a repeated key, without a lookup for each record.
+      if (this.#map.size < this.count) throw this.#repeatedError(batch, keys);
     }
   }
 
-  #entriesOf(records: readonly InputRecord[]): Map<unknown, unknown> {
-    const entries = new Map<unknown, unknown>();
-    for (const { line, fields } of records) {
-      this.#lines.push(line);
-      try {
-        const key = keyOf(fields, this.#keyField);
-        if (entries.has(key) || this.#map.has(key)) throw this.#repeatedError(key, entries.keys());
-        this.#reserve?.(key, fields);
-        entries.set(key, fields);
-      } catch (error) {
-        throw this.#atRecord(this.count - 1, error);
-      }
+  /** Counts a record, and returns its key. */
+  #register({ line, fields }: InputRecord): unknown {
+    this.#lines.push(line);
+    try {
+      const key = this.#keys.of(fields, this.count);
+      this.#reserve?.(key, fields);
+      return key;
+    } catch (error) {
+      throw this.#atRecord(this.count - 1, error);
     }
-    return entries;
   }
 
-  #repeatedError(key: unknown, pendingKeys: Iterable<unknown>): Error {
-    const index = [...this.#map.keys(), ...pendingKeys].indexOf(key);
-    const line = this.#lines[index];
-    const first = line === this.#lines.at(-1) ? `in record ${index + 1}` : `on line ${line}`;
-    return inputError(`the key is repeated: ${this.#keyField}=${show(key)}, first used ${first}`);
+  /** An overwritten entry retains its place, so the map is in the order of the records up to the repetition. */
+  #repeatedError(batch: readonly InputRecord[], keys: readonly unknown[]): unknown {
+    const [first, stored] = [this.count - batch.length, Array.from(this.#map.keys(), keyIdOf)];
+    const repeated = keys.findIndex((key, index) => keyIdOf(key) !== stored[first + index]);
+    const original = stored.indexOf(keyIdOf(keys[repeated]));
+    const [line, record] = [this.#lines[original], batch[repeated]];
+    const place = line === record.line ? `in record ${original + 1}` : `on line ${line}`;
+    return this.#atRecord(first + repeated, this.#keys.repeatedError(record.fields, place));
   }
 
   #atRecord(index: number, error: unknown): unknown {
     const line = this.#lines[index];
     return atLine(line, error, line === this.#lines[index - 1] ? index + 1 : undefined);
   }
-}
-
-/** Returns the key of a record. Throws ERR_INVALID_ARGUMENT if it is missing, empty or of another type. */
-export function keyOf(fields: InputRecord['fields'], name: string): string | number | bigint {
-  if (!Object.hasOwn(fields, name))
-    throw inputError(`the key ${show(name)} is missing: ${listFields(name, Object.keys(fields))}`);
-  const key = fields[name];
-  if (key === null || (typeof key === 'string' && key.trim() === ''))
-    throw inputError(`the key is missing: the field ${show(name)} is empty`);
-  if (typeof key === 'string' || typeof key === 'number' || typeof key === 'bigint') return key;
-  throw inputError(`the key must be a string, a number or a bigint: ${name}=${show(key)}`);
 }

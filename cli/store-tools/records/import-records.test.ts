@@ -64,7 +64,6 @@ test('names the line of an invalid key or value, and leaves no store', async () 
 });
 
 test('rejects flags that do not fit', async () => {
-  await assertFails('', /--map needs --key/, ['--map', 'a'], 2);
   await assertFails('', /--no-quotes needs --map/, ['--no-quotes'], 2);
   for (const flags of ['--partial', '--key b', '--type a=int', '--encoding x', '--delimiter ab'])
     await assertFails('', new RegExp(flags.split(' ')[0]), [...FLAGS, ...flags.split(' ')], 2);

@@ -7,9 +7,10 @@ import { hasStore } from '../../../runtime/store/locks/store-directory.ts';
 import { open } from '../../../tango-objects/tango.ts';
 import { createStore } from '../create-store.ts';
 import { addMap, type Fill } from './add-map.ts';
-import { keyOf, MapFiller } from './fill-map.ts';
+import { MapFiller } from './fill-map.ts';
 import { type RecordInput, readRecords } from './read-records.ts';
 import { atLine, type InputRecord, inputError, type RecordOptions } from './record.ts';
+import { RecordKeys } from './record-keys.ts';
 
 export interface RecordImportOptions extends RecordOptions {
   /** The name of the new map. */
@@ -23,7 +24,7 @@ export interface RecordImportOptions extends RecordOptions {
 
 export interface ImportedRecords {
   readonly records: number;
-  /** Messages about skipped lines and renamed columns. */
+  /** The decisions that the user may want to check, such as skipped lines. */
   readonly notes: readonly string[];
 }
 
@@ -39,9 +40,11 @@ export async function importRecords(
   const batches = readRecords(input, options, (text) => notes.add(text));
   // Read BEFORE opening the store, so that a wrong file or flag does not change the store at all.
   let next = await batches.next();
-  if (!next.done) checkKey(next.value[0], key);
+  const keys = new RecordKeys(key, next.done ? {} : next.value[0].fields);
+  if (!next.done) checkKey(next.value[0], keys);
+  if (key === undefined) notes.add("without --key, the key is the record's number, from 1");
   const fill: Fill<ImportedRecords> = async (map, reserve) => {
-    const filler = new MapFiller(map, key, reserve);
+    const filler = new MapFiller(map, keys, reserve);
     const describe = (): string => `imported ${count(filler.count, 'record')}`;
     for (; !next.done && !signal?.aborted; next = await batches.next()) {
       await filler.add(next.value);
@@ -71,9 +74,9 @@ export async function importRecords(
   });
 }
 
-function checkKey({ line, fields }: InputRecord, key: string): void {
+function checkKey({ line, fields }: InputRecord, keys: RecordKeys): void {
   try {
-    keyOf(fields, key);
+    keys.of(fields, 1);
   } catch (error) {
     throw atLine(line, error);
   }

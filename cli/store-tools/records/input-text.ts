@@ -87,7 +87,9 @@ export async function* skipLines(
 }
 
 export function countLineBreaks(text: string): number {
-  return text.match(LINE_BREAKS)?.length ?? 0;
+  let count = 0;
+  for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) count++;
+  return text.includes('\r') ? count + (text.match(/\r(?!\n)/g)?.length ?? 0) : count;
 }
 
 function encodingOf(first: Uint8Array, chosen: string | undefined): string {

@@ -1,19 +1,23 @@
-/** Reads the records of a JSON array, or of a sequence of JSON objects such as JSON Lines. */
+/** Reads the records of a JSON array, which may be inside an object, or of a sequence such as JSON Lines. */
 import type { Token } from 'stream-json/core/parser.js';
 import { show } from '../../../common/arguments.ts';
 import type { TangoError } from '../../../common/tango-error.ts';
-import { convertFields } from './field-types.ts';
+import { FieldConverter } from './field-types.ts';
 import { jsonTokenizer, ValueBuilder } from './json-values.ts';
+import { JsonWrapper } from './json-wrapper.ts';
 import {
   atLine,
+  type Fields,
   type InputRecord,
   inputError,
   listFields,
+  type Note,
   RECORD_BYTES_MAX,
   type RecordBatches,
   type RecordOptions,
   tooLargeError,
 } from './record.ts';
+import { RecordKeys } from './record-keys.ts';
 
 /**
  * Tokens have no positions. The parser therefore gets pieces that end wherever a line or a record may end, or
@@ -25,8 +29,9 @@ const OBJECTS_ONLY = 'a record must be a JSON object, such as {"id":1}';
 export async function* jsonRecords(
   chunks: AsyncIterable<string>,
   options: RecordOptions,
+  note: Note,
 ): RecordBatches {
-  const reader = new JsonReader(options);
+  const reader = new JsonReader(options, note);
   for await (const chunk of chunks) {
     const records = reader.read(chunk);
     if (records.length > 0) yield records;
@@ -38,10 +43,13 @@ class JsonReader {
   readonly #options: RecordOptions;
   readonly #tokenize = jsonTokenizer(true);
   readonly #builder: ValueBuilder;
+  readonly #converter: FieldConverter;
+  /** Sees the tokens around the array of `--records`. Without the flag, it sees the first top-level object. */
+  readonly #wrapper: JsonWrapper;
   /** The fields of `--type` that no record has had so far. */
   readonly #unseen: Set<string>;
   #firstNames: readonly string[] = [];
-  #completed: InputRecord[] = [];
+  readonly #completed: InputRecord[] = [];
   #count = 0;
   #isInArray = false;
   #line = 1;
@@ -51,7 +59,9 @@ class JsonReader {
   /** The size of the current record so far, or of the text since the previous record. */
   #bytes = 0;
 
-  constructor(options: RecordOptions) {
+  constructor(options: RecordOptions, note: Note) {
+    this.#converter = new FieldConverter(options, note);
+    this.#wrapper = new JsonWrapper(options.records);
     this.#options = options;
     this.#builder = new ValueBuilder(options);
     this.#unseen = new Set(options.type?.keys());
@@ -59,27 +69,49 @@ class JsonReader {
 
   /** Returns the records that `chunk` completes. */
   read(chunk: string): InputRecord[] {
-    this.#completed = [];
     for (const piece of chunk.match(PIECES) ?? []) {
       this.#readPiece(piece);
       if (piece[0] === '\n' || piece[0] === '\r') this.#line++;
     }
-    return this.#completed;
+    return this.#mayBeWrapper ? [] : this.#completed.splice(0);
   }
 
   /** Throws if the input is incomplete, or if `--type` names a field that does not exist. */
   end(): void {
-    if (!this.#builder.done || this.#isInArray) {
-      const open = this.#builder.done ? 'the array' : 'this record';
+    if (!this.#builder.done || this.#isInArray || this.#wrapper.isOpen) {
+      const outer = this.#isInArray ? 'the array' : 'the object around the records';
+      const open = this.#builder.done ? outer : 'this record';
       throw this.#located(
         inputError(`the input ends inside ${open}; it is truncated or malformed`),
       );
     }
     this.#readPiece(undefined);
+    if (this.#mayBeWrapper) {
+      const text = 'the input is a single object that holds arrays of objects';
+      throw inputError(`${text}; ${this.#wrapper.remedy}, or --key to import it as one record`);
+    }
     const [name] = this.#unseen;
     if (name === undefined || this.#count === 0) return;
     const fields = `in the first record, ${listFields(name, this.#firstNames)}`;
     throw inputError(`no record has the field ${show(name)} for --type: ${fields}`);
+  }
+
+  /** Whether the only object so far holds the records, rather than being one. A second object disproves it. */
+  get #mayBeWrapper(): boolean {
+    const { key, records } = this.#options;
+    return (
+      this.#count === 1 && (key ?? records) === undefined && this.#wrapper.remedy !== undefined
+    );
+  }
+
+  get #isOutsideRecords(): boolean {
+    return this.#options.records !== undefined && !this.#isInArray;
+  }
+
+  /** The remedy for a first record that is really the object around the records. */
+  get #wrapperRemedy(): string | undefined {
+    const remedy = this.#count === 0 && !this.#options.records ? this.#wrapper.remedy : undefined;
+    return remedy && `if this object holds the records, ${remedy}`;
   }
 
   #readPiece(piece: string | undefined): void {
@@ -87,7 +119,7 @@ class JsonReader {
       const bytes = Buffer.byteLength(piece ?? '');
       this.#bytes += bytes;
       if (this.#bytes > RECORD_BYTES_MAX)
-        throw tooLargeError(`check for a missing quote or bracket, or ${extractRemedy('NAME')}`);
+        throw tooLargeError(this.#wrapperRemedy ?? 'check for a missing quote or bracket');
       for (const token of this.#tokensOf(piece)) this.#readToken(token, bytes);
     } catch (error) {
       throw this.#located(error);
@@ -96,9 +128,10 @@ class JsonReader {
 
   #tokensOf(piece: string | undefined): readonly Token[] {
     // Concatenated files may each start with a byte-order mark.
-    if (piece === '\ufeff' && this.#builder.done) return [];
+    if (piece === '\ufeff' && this.#builder.done && !this.#wrapper.isOpen) return [];
     // The parser would report a word such as `total` only several lines later.
-    if (this.#builder.done && piece !== undefined && /^[\s,[\]]*[^\s,[\]{]/.test(piece))
+    const isBetweenRecords = this.#builder.done && this.#options.records === undefined;
+    if (isBetweenRecords && piece !== undefined && /^[\s,[\]]*[^\s,[\]{]/.test(piece))
       throw inputError(`${OBJECTS_ONLY}: found ${show(piece.trim())}`);
     try {
       return this.#tokenize(piece);
@@ -112,6 +145,11 @@ class JsonReader {
   }
 
   #readToken(token: Token, pieceBytes: number): void {
+    if (this.#isOutsideRecords) {
+      this.#isInArray = this.#wrapper.consume(token);
+      this.#bytes = 0;
+      return;
+    }
     const builder = this.#builder;
     if (builder.done) {
       if (token.name === (this.#isInArray ? 'endArray' : 'startArray')) {
@@ -122,16 +160,17 @@ class JsonReader {
       this.#startLine = this.#line;
       this.#bytes = pieceBytes;
     }
-    if (builder.consume(token).done) this.#complete(builder.current as InputRecord['fields']);
+    if (this.#count === 0 && !this.#isInArray) this.#wrapper.consume(token);
+    if (builder.consume(token).done) this.#complete(builder.current as Fields);
   }
 
-  #complete(fields: InputRecord['fields']): void {
+  #complete(fields: Fields): void {
     if (this.#count === 0) {
-      checkFirstRecord(fields, this.#options.key);
+      this.#checkFirstRecord(fields);
       this.#firstNames = Object.keys(fields);
     }
     for (const name of this.#unseen) if (Object.hasOwn(fields, name)) this.#unseen.delete(name);
-    convertFields(fields, this.#options);
+    this.#converter.convert(fields);
     this.#completed.push({ line: this.#startLine, fields });
     this.#count++;
     this.#previousLine = this.#startLine;
@@ -139,24 +178,19 @@ class JsonReader {
     this.#bytes = 0;
   }
 
+  /** Throws a more specific error than a missing key if the input is not a list of records at all. */
+  #checkFirstRecord(fields: Fields): void {
+    const { key } = this.#options;
+    if (this.#isInArray || (key !== undefined && new RecordKeys(key, fields).areIn(fields))) return;
+    if (typeof fields.tangolog === 'number')
+      throw inputError('the input is an export of a store; import it without --map and --key');
+    if (key === undefined || this.#wrapperRemedy === undefined) return;
+    const text = `the record has no key ${show(key)}: ${listFields(key, Object.keys(fields))}`;
+    throw inputError(`${text}; ${this.#wrapperRemedy}`);
+  }
+
   #located(error: unknown): unknown {
     const line = this.#startLine || this.#line;
     return atLine(line, error, line === this.#previousLine ? this.#count + 1 : undefined);
   }
-}
-
-/** Throws a more specific error than a missing key if the input is not a list of records at all. */
-function checkFirstRecord(fields: InputRecord['fields'], key: string): void {
-  if (Object.hasOwn(fields, key)) return;
-  if (Object.hasOwn(fields, 'tangolog'))
-    throw inputError('the input is an export of a store; import it without --map and --key');
-  for (const [name, value] of Object.entries(fields)) {
-    if (!Array.isArray(value) || !Object.hasOwn(Object(value[0]), key)) continue;
-    const text = `the record has no key ${show(key)}: ${listFields(key, Object.keys(fields))}`;
-    throw inputError(`${text}; ${extractRemedy(show(name))}`);
-  }
-}
-
-function extractRemedy(name: string): string {
-  return `extract the records from the object around them, as with jq -c '.${name}[]'`;
 }

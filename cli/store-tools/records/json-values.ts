@@ -55,6 +55,11 @@ export class ValueBuilder extends Assembler {
   #numberOf(text: string): number | bigint | string {
     // These types are converted from the digits as they are written.
     const type = this.depth === 1 && this.#types?.get(this.key as string);
+    // As text, the point could be taken for a thousands separator.
+    if (type === 'bigint' && !isInteger(text))
+      throw inputError(
+        `the field ${show(this.key)} cannot be read as bigint: value=${text}; write an integer`,
+      );
     if (type === 'string' || type === 'bigint') return text;
     if (this.#bigIntegers !== undefined && isInteger(text) && !Number.isSafeInteger(Number(text)))
       return this.#bigIntegers === 'bigint' ? BigInt(text) : text;

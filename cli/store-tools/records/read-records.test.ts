@@ -148,7 +148,7 @@ const REJECTED: Record<string, readonly [Input, RegExp, Options?]> = {
   'an inexact integer with a fraction': ['{"id":9007199254740993.0}', /cannot represent/],
   'an overflow': ['{"id":1e400}', /cannot represent/],
   'an underflow': ['{"id":1e-400}', /cannot represent/],
-  'records inside an object': ['{"users":[{"id":1}]}', /jq -c '."users"\[\]'/],
+  'records inside an object': ['{"users":[{"id":1}]}', /use --records users$/],
   'an export': ['{"tangolog":2}', /without --map/],
   'an unknown typed property': [JSON_LINES, /no record has the field "v"/, typed('date')],
 };

@@ -20,7 +20,9 @@ export async function* readRecords(
   const chunks = decodeText(unzipped(source), options.encoding);
   const { head, all } = await peekText(chunks, (text) => text.trim().length > 1);
   if (head.trim() === '') throw inputError('the input is empty');
-  yield* isJson(head, file, options) ? jsonRecords(all, options) : csvRecords(all, options, note);
+  if (isJson(head, file, options)) yield* jsonRecords(all, options, note);
+  else if (options.records === undefined) yield* csvRecords(all, options, note);
+  else throw inputError('--records applies only to JSON, but the input is not a JSON object');
 }
 
 /** The name decides only if the first characters are ambiguous, as in a header such as `[id],[name]`. */

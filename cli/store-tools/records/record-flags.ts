@@ -2,6 +2,7 @@
 import { TextDecoder } from 'node:util';
 import { type Command, Option } from 'commander';
 import { integerOption, UsageError, wordOption } from '../../../common/text/option-values.ts';
+import { namesOf } from '../../../tango-objects/indexes/field-paths.ts';
 import { FIELD_TYPES, type FieldType, type RecordOptions } from './record.ts';
 
 export interface RecordFlags extends RecordOptions {
@@ -17,11 +18,31 @@ export function recordOptions(): Option[] {
       'load CSV, TSV or JSON into a new map of this name',
       nameOption('--map'),
     ),
-    option('--key <field>', 'the field that holds the key of each record', nameOption('--key')),
+    option(
+      '--key <field>',
+      "the key's field, or a,b for an array key (default: the record's number)",
+      nameOption('--key'),
+    ),
+    option(
+      '--records <path>',
+      'the array of records in a JSON object, such as data.items',
+      pathOption,
+    ),
     option(
       '--type <field=type>',
       `convert a field to ${FIELD_TYPES.join(', ')}; repeatable`,
       addType,
+    ),
+    option('--null <text>', 'store cells with this text, such as NA, as null; repeatable', addNull),
+    option(
+      '--date-order <order>',
+      'dmy or mdy, for dates such as 01/02/2026',
+      wordOption('--date-order', ['dmy', 'mdy']),
+    ),
+    option(
+      '--time-zone <name>',
+      'such as UTC or Europe/Oslo, for times without an offset',
+      timeZoneOf,
     ),
     option(
       '--big-integers <type>',
@@ -47,9 +68,7 @@ export function recordOptions(): Option[] {
 
 /** Returns the flags, or undefined without `--map`. Throws UsageError if they do not fit together. */
 export function recordFlagsOf(command: Command): RecordFlags | undefined {
-  const { map, key, partial, ...others } = command.opts<
-    Partial<RecordFlags> & { partial?: true }
-  >();
+  const { map, partial, ...others } = command.opts<Partial<RecordFlags> & { partial?: true }>();
   if (map === undefined) {
     const isGiven = (option: Option) =>
       command.getOptionValueSource(option.attributeName()) === 'cli';
@@ -57,10 +76,10 @@ export function recordFlagsOf(command: Command): RecordFlags | undefined {
     if (given === undefined) return undefined;
     throw new UsageError(`${given.long} needs --map, the name of the new map`);
   }
-  if (key === undefined)
-    throw new UsageError('--map needs --key, the field that holds the key of each record');
+  if (others.records !== undefined && (others.delimiter ?? others.headerLine) !== undefined)
+    throw new UsageError('--records applies only to JSON, not with --delimiter or --header-line');
   if (partial) throw new UsageError('--partial applies only to an export, not with --map');
-  return { ...others, map, key };
+  return { ...others, map };
 }
 
 function nameOption(flag: string): (text: string, previous: string | undefined) => string {
@@ -80,6 +99,36 @@ function addType(text: string, types = new Map<string, FieldType>()): Map<string
   }
   if (types.has(field)) throw new UsageError(`--type names a field twice: field=${field}`);
   return types.set(field, type);
+}
+
+function addNull(text: string, texts: readonly string[] = []): readonly string[] {
+  return [...texts, text];
+}
+
+function pathOption(path: string, previous: string[] | undefined): string[] {
+  if (previous !== undefined) throw new UsageError('--records can be given only once');
+  try {
+    return namesOf('--records', path);
+  } catch {
+    const expected = `a path such as data.items, or '"a.b"' for a name with a dot`;
+    throw new UsageError(`--records must be ${expected}: --records=${path}`);
+  }
+}
+
+function timeZoneOf(name: string): string {
+  if (/^[+-](?:[01]\d|2[0-3]):[0-5]\d$/.test(name) || isZoneName(name)) return name;
+  const expected = 'UTC, an IANA name such as Europe/Oslo, or an offset such as +01:00';
+  throw new UsageError(`--time-zone must be ${expected}: --time-zone=${name}`);
+}
+
+function isZoneName(timeZone: string): boolean {
+  // Intl accepts some abbreviations, but takes BST for Bangladesh. Only some versions accept offsets.
+  if (/^(?:[^a-z]|(?!GMT|[CEW]ET)[a-z]{2}T$)/i.test(timeZone)) return false;
+  try {
+    return Boolean(new Intl.DateTimeFormat('en-US', { timeZone }));
+  } catch {
+    return false;
+  }
 }
 
 function encodingOf(label: string): string {

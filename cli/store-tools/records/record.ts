@@ -12,10 +12,12 @@ const LISTED_FIELDS_MAX = 100;
 export const FIELD_TYPES = ['string', 'number', 'bigint', 'boolean', 'date', 'json'] as const;
 export type FieldType = (typeof FIELD_TYPES)[number];
 
+export type Fields = Record<string, unknown>;
+
 export interface InputRecord {
   /** The line on which the record starts, counted from 1. */
   readonly line: number;
-  readonly fields: Record<string, unknown>;
+  readonly fields: Fields;
 }
 
 /** Readers yield the records of a whole chunk, because a promise per record costs as much as parsing it. */
@@ -23,7 +25,12 @@ export type RecordBatches = AsyncGenerator<readonly InputRecord[], void>;
 
 /** The flags that control how records are read. record-flags.ts describes them. */
 export interface RecordOptions {
-  readonly key: string;
+  readonly key?: string | undefined;
+  /** The names of the path. */
+  readonly records?: readonly string[] | undefined;
+  readonly null?: readonly string[] | undefined;
+  readonly dateOrder?: 'dmy' | 'mdy' | undefined;
+  readonly timeZone?: string | undefined;
   readonly type?: ReadonlyMap<string, FieldType> | undefined;
   readonly encoding?: string | undefined;
   readonly delimiter?: string | undefined;
@@ -56,12 +63,35 @@ export function atLine(line: number, error: unknown, record?: number): unknown {
   return new TangoError(error.code, `${place}: ${error.message}`, { cause: error });
 }
 
+/** Whether the first value that is not empty starts with the word `Total`. */
+export function isTotals(values: readonly unknown[]): boolean {
+  const first = values.find(
+    (value) => value !== null && (typeof value !== 'string' || value.trim() !== ''),
+  );
+  return typeof first === 'string' && /^\s*(?:grand )?totals?\b/i.test(first);
+}
+
+/** Extends the message of a TangoError if its row seems to hold totals. */
+export function withTotalsRemedy(error: unknown, values: readonly unknown[]): unknown {
+  if (!(error instanceof TangoError) || !isTotals(values)) return error;
+  return new TangoError(error.code, `${error.message}; if this is a row of totals, remove it`);
+}
+
+/** Returns a flag with its value, quoted for a POSIX shell if necessary. */
+export function showFlag(flag: string, value: string): string {
+  return /^[\w.,/:@+-]+$/.test(value)
+    ? `${flag} ${value}`
+    : `${flag} '${value.replaceAll("'", "'\\''")}'`;
+}
+
 /** Lists the fields that exist, and suggests the field that is most similar to `wanted`. */
-export function listFields(wanted: string, names: readonly string[]): string {
+export function listFields(wanted: string | undefined, names: readonly string[]): string {
   if (names.length === 0) return 'there are no fields';
   const listed = names.slice(0, LISTED_FIELDS_MAX);
   const more = names.length > listed.length ? ` and ${names.length - listed.length} more` : '';
-  const near = names.find((name) => folded(name) === folded(wanted)) ?? nearestWord(wanted, listed);
+  const near =
+    wanted &&
+    (names.find((name) => folded(name) === folded(wanted)) ?? nearestWord(wanted, listed));
   const hint = near === undefined ? '' : `; did you mean ${show(near)}?`;
   return `the fields are ${listed.map(show).join(', ')}${more}${hint}`;
 }

@@ -1,0 +1,69 @@
+/** Derives the key of a record from `--key`: one field, an array of fields, or the record's number. */
+import { show } from '../../../common/arguments.ts';
+import { firstRow } from './csv-rows.ts';
+import { type Fields, inputError, listFields, showFlag, withTotalsRemedy } from './record.ts';
+
+const OMIT_KEY = 'omit --key to number the records';
+
+/** Splits `--key a,b` like a row of CSV. Text that is not a list of names is a single name. */
+export function splitKey(key: string): string[] {
+  const names = firstRow(key, { delimiter: ',', quotes: true })?.map((name) => name.trim()) ?? [];
+  return names.length > 1 && !names.includes('') ? names : [key];
+}
+
+export class RecordKeys {
+  /** Empty if the records are numbered. */
+  readonly #names: readonly string[];
+
+  /** @param first The first record, which decides whether `key` names one field or several. */
+  constructor(key: string | undefined, first: Fields) {
+    if (key === undefined) this.#names = [];
+    else this.#names = Object.hasOwn(first, key) ? [key] : splitKey(key);
+    if (new Set(this.#names).size < this.#names.length)
+      throw inputError(`--key names a field twice: --key=${key}`);
+  }
+
+  areIn(fields: Fields): boolean {
+    return this.#names.every((name) => Object.hasOwn(fields, name));
+  }
+
+  /** Throws ERR_INVALID_ARGUMENT if a field of the key is missing, empty or of another type. */
+  of(fields: Fields, number: number): unknown {
+    const names = this.#names;
+    if (names.length === 0) return number;
+    if (names.length === 1) return keyField(fields, names[0]);
+    return names.map((name) =>
+      typeof fields[name] === 'boolean' ? fields[name] : keyField(fields, name),
+    );
+  }
+
+  /** @param first Where the key was first used, such as `on line 9`. */
+  repeatedError(fields: Fields, first: string): Error {
+    const values = this.#names.map((name) => {
+      const value = fields[name];
+      return `${name}=${value instanceof Date ? value.toISOString() : show(value)}`;
+    });
+    const other = Object.keys(fields).find((name) => !this.#names.includes(name)) ?? 'FIELD';
+    const list = [...this.#names, other].map((name) =>
+      /[,"]/.test(name) ? `"${name.replaceAll('"', '""')}"` : name,
+    );
+    const remedy = `combine several fields, as in ${showFlag('--key', list.join())}, or ${OMIT_KEY}`;
+    return inputError(`the key is repeated: ${values.join(', ')}, first used ${first}; ${remedy}`);
+  }
+}
+
+function keyField(fields: Fields, name: string): unknown {
+  if (!Object.hasOwn(fields, name))
+    throw inputError(`the key ${show(name)} is missing: ${listFields(name, Object.keys(fields))}`);
+  const key = fields[name];
+  if (key === null || (typeof key === 'string' && key.trim() === '')) {
+    const text = `the key is missing: the field ${show(name)} is empty${key === null ? ' or null' : ''}`;
+    throw withTotalsRemedy(
+      inputError(`${text}; fill it in, or ${OMIT_KEY}`),
+      Object.values(fields),
+    );
+  }
+  if (typeof key === 'string' || typeof key === 'number' || typeof key === 'bigint') return key;
+  if (key instanceof Date) return key;
+  throw inputError(`the key must be a string, a number, a bigint or a date: ${name}=${show(key)}`);
+}
