@@ -89,6 +89,11 @@ export class Tango extends RuntimeTango {
   /** The threads that were attached when this thread, as the owner, closed the log. Used by migrate(). */
   #threadsAtClose: readonly number[] = [];
 
+  /** @internal For `tangolog import`. See Compaction.beginLoad(). */
+  static beginLoad(tango: Tango, bytes: number): void {
+    tango.world.compaction.beginLoad(bytes);
+  }
+
   /** @internal Use `open` or `attach`. */
   constructor(parts: TangoParts) {
     super(parts, BUILT_IN_CLASSES);

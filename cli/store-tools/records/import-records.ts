@@ -1,16 +1,22 @@
 /** `tangolog import --map`: loads CSV or JSON into a new map, atomically (docs/guides/importing.md). */
+
+import { getHeapStatistics } from 'node:v8';
 import { TangoError } from '../../../common/tango-error.ts';
 import { count } from '../../../common/text/numbers.ts';
 import type { ReportProgress } from '../../../common/text/progress.ts';
+// This is the bundle, which loads several times faster than the modules in it.
+import { open, Tango } from '../../../index.ts';
 import { checkUnreservedName } from '../../../runtime/objects/base/object-type.ts';
 import { hasStore } from '../../../runtime/store/locks/store-directory.ts';
-import { open } from '../../../tango-objects/tango.ts';
 import { createStore } from '../create-store.ts';
-import { addMap, type Fill } from './add-map.ts';
+import type { Fill } from './add-map.ts';
 import { MapFiller } from './fill-map.ts';
 import { type RecordInput, readRecords } from './read-records.ts';
 import { atLine, type InputRecord, inputError, type RecordOptions } from './record.ts';
 import { RecordKeys } from './record-keys.ts';
+
+/** The size of the changes before the first checkpoint. A short record needs ten times its size in the heap. */
+const HEAP_SHARE = 1 / 64;
 
 export interface RecordImportOptions extends RecordOptions {
   /** The name of the new map. */
@@ -56,7 +62,7 @@ export async function importRecords(
   };
   report?.(() => 'opening the store');
   if (hasStore(directory)) {
-    if (logBytes === undefined) return addMap(directory, name, fill);
+    if (logBytes === undefined) return (await import('./add-map.ts')).addMap(directory, name, fill);
     throw inputError(`--log-bytes applies only to a new store: directory=${directory}`);
   }
   return createStore(directory, async (folder) => {
@@ -67,7 +73,9 @@ export async function importRecords(
       historyBytes: 0,
       durability: 'later',
     });
-    const imported = await fill(await tango.map(name));
+    const map = await tango.map(name);
+    Tango.beginLoad(tango, HEAP_SHARE * getHeapStatistics().heap_size_limit);
+    const imported = await fill(map);
     await tango.forget(await tango.checkpoint());
     await tango.flush();
     return imported;

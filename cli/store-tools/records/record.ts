@@ -58,9 +58,14 @@ export function tooLargeError(remedy: string): TangoError {
  * @param record The number of the record, if its line has several records.
  */
 export function atLine(line: number, error: unknown, record?: number): unknown {
-  if (!(error instanceof TangoError)) return error;
+  if (!isTangoError(error)) return error;
   const place = record === undefined ? `line ${line}` : `line ${line}, record ${record}`;
   return new TangoError(error.code, `${place}: ${error.message}`, { cause: error });
+}
+
+/** Compares the name, because the package's bundle has its own class. */
+function isTangoError(error: unknown): error is TangoError {
+  return error instanceof Error && error.name === 'TangoError';
 }
 
 /** Whether the first value that is not empty starts with the word `Total`. */
@@ -73,7 +78,7 @@ export function isTotals(values: readonly unknown[]): boolean {
 
 /** Extends the message of a TangoError if its row seems to hold totals. */
 export function withTotalsRemedy(error: unknown, values: readonly unknown[]): unknown {
-  if (!(error instanceof TangoError) || !isTotals(values)) return error;
+  if (!isTangoError(error) || !isTotals(values)) return error;
   return new TangoError(error.code, `${error.message}; if this is a row of totals, remove it`);
 }
 
