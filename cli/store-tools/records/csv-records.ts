@@ -53,8 +53,8 @@ export async function* csvRecords(
 }
 
 function columnsOf({ line, cells }: Row, options: RecordOptions, note: Note): Columns {
-  // No name confirms this header, and a title can have the same shape.
-  if ((options.key ?? options.type ?? options.headerLine) === undefined) {
+  // No key confirms this header, and a title can have the same shape.
+  if ((options.key ?? options.headerLine) === undefined) {
     const fields = listFields(undefined, cells.map((cell) => cell.trim()).filter(Boolean));
     note(`line ${line} is the header (if it is a title, use --header-line): ${fields}`);
   }

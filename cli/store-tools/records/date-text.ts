@@ -28,16 +28,17 @@ const BEFORE_CLOCK = /(?:[T:]|,? (?:at )?)/;
 const CLOCK =
   /(?<hour>[01]?\d|2[0-3]):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?/;
 const HALF_DAY = /(?: ?(?<half>[AP])\.?M\.?(?![a-z]))?/;
-const ZONE = /(?: ?(?<zone>[a-z+-].*))?/;
+const ZONE = /(?: ?(?<zone>[a-z(+-].*))?/;
 const SPELLINGS = DAYS.map((day) => {
   const time = `(?:${BEFORE_CLOCK.source}${CLOCK.source}${HALF_DAY.source})?${ZONE.source}`;
   return new RegExp(`^${WEEKDAY.source}${day.source}${time}$`, 'i');
 });
-/** Rewrites `Sat Jan 31 10:00:00 UTC 2026` and `20260131T100000Z` into one of the SPELLINGS. */
+/** For rewriting `Sat Jan 31 10:00:00 UTC 2026`, `10:00 31 Jan 2026` and `20260131T100000Z`. */
 const YEAR_AFTER_CLOCK = /^([a-z]{3} [a-z]{3} \d\d?)( [\d:.]+(?: \S+){0,2}?)( \d{4})\b/i;
+const DAY_AFTER_CLOCK = /^(\d\d?:[\d:.]+(?: ?[AP]M)?),? (.*?\d{4}\S*)/i;
 const BASIC_CLOCK = /^(\d{8}T\d\d)(\d\d)(\d\d)/i;
 
-const UTC = /^(?:Z|UTC|GMT|\+00:?00 (?:UTC|GMT))$/i;
+const UTC = /^(?:Z|UTC|GMT|\(UTC\)|\+00:?00 (?:UTC|GMT))$/i;
 const OFFSET = /^(?:UTC|GMT)?([+-])([01]\d|2[0-3]|\d(?!\d))(?::?([0-5]\d)(?::([0-5]\d))?)?$/i;
 /** JavaScript, Java and Go write the name of the zone after its offset. */
 const ZONE_COMMENT = /(?<=\d)(?: \([^()]+\)|\[[\w/+-]+\]| (?!GMT)[A-Z]{2,4}T)$/;
@@ -115,6 +116,7 @@ function partsOf(text: string): Parts {
   const normal = text
     .replace(/\s+/g, ' ')
     .replace(YEAR_AFTER_CLOCK, '$1$3$2')
+    .replace(DAY_AFTER_CLOCK, '$2 $1')
     .replace(BASIC_CLOCK, '$1:$2:$3');
   for (const spelling of SPELLINGS) {
     const parts = spelling.exec(normal)?.groups;

@@ -53,7 +53,7 @@ export class MapFiller {
     }
   }
 
-  /** An overwritten entry retains its place, so the map is in the order of the records up to the repetition. */
+  /** An overwritten entry retains its place, so the map matches the records up to the repetition. */
   #repeatedError(batch: readonly InputRecord[], keys: readonly unknown[]): unknown {
     const [first, stored] = [this.count - batch.length, Array.from(this.#map.keys(), keyIdOf)];
     const repeated = keys.findIndex((key, index) => keyIdOf(key) !== stored[first + index]);

@@ -1,9 +1,11 @@
 /** Tests the flags and messages of `tangolog import --map`, and imports into a new store. */
+import { deepStrictEqual } from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { open, Tango } from '../../../tango-objects/tango.ts';
 import {
   assertFails,
   assertImports,
@@ -38,6 +40,50 @@ test('imports the file of the tutorial', async () => {
   });
 });
 
+test('numbers the records without --key', async () => {
+  const { err } = await importText(`Birds\nkind,n\n\n${'gull,1\n'.repeat(1500)}`, ['--map', 'm']);
+  assert.match(err, "note: without --key, the key is the record's number, from 1\n");
+  const expected = Array.from({ length: 1500 }, (_, i) => [i + 1, { kind: 'gull', n: '1' }]);
+  assert.equal(await withStore(async (tango) => [...(await tango.map('m'))]), expected);
+});
+
+test('makes an array key, unless a field has the whole name', async () => {
+  const cases = [
+    [
+      'a,b\nx,31/1/2026 1:00\n',
+      ['x', new Date('2026-01-31')],
+      '--type b=date --date-order dmy --time-zone Europe/Oslo',
+    ],
+    ['a;b;a,b\nx;y;z\n', 'z', '--trim'],
+    ['{"r":[{"b":true,"a":1}]}', [1, true], '--records r'],
+    ['{"a":1,"b":2,"a,b":3}', 3, '--null NA'],
+  ] as const;
+  for (const [text, key, flags] of cases) {
+    useNewPaths();
+    await importText(text, `--map m --key a,b ${flags}`.split(' '));
+    deepStrictEqual(await withStore(async (tango) => [...(await tango.map('m')).keys()]), [key]);
+  }
+  const flags = ['--map', 'other', '--key', 'a,b'];
+  const repeated = /line 4: .* a="x", b="1", first used on line 2; .*--key a,b,c, or omit --key/;
+  await assertFails('a,b,c\nx,1,\nx,2,\nx,1,\nx,2,\n', repeated, flags);
+  await assertFails('a,b\nx,\n', /line 2: the key is missing: the field "b"/, flags);
+});
+
+test('writes one checkpoint for a large input, and enforces the limit of a small log', async () => {
+  const text = `id,v\n${Array.from({ length: 600 }, (_, id) => `${id},${'x'.repeat(20_000)}\n`).join('')}`;
+  await assertFails(text, /^ERR_LOG_FULL: line \d+: /m, [...FLAGS, '--log-bytes', '16MiB']);
+  assert.is((await importText(text, [...FLAGS, '--log-bytes', '40MiB'])).code, 0);
+  const values = await withStore(async (tango) => [...(await tango.map('users')).values()]);
+  assert.is(values.length, 600);
+  await using tango = await open({ directory: `${directory}-2`, durability: 'later' });
+  const map = await tango.map('m');
+  Tango.beginLoad(tango, 2 * text.length);
+  for (const [key, value] of values.entries()) await map.set(key, value);
+  await tango.checkpoint();
+  assert.is(tango.stats().all.checkpoints, 1);
+  assert.equal([...map.values()], values);
+});
+
 test('stores __proto__ as an ordinary field', async () => {
   const json = '{"id":"__proto__","__proto__":{"a":1}}';
   await importText('id,__proto__\n__proto__,{"a":1}', [...FLAGS, '--type', '__proto__=json']);
@@ -51,8 +97,8 @@ test('stores __proto__ as an ordinary field', async () => {
 test('names the line of an invalid key or value, and leaves no store', async () => {
   const deep = `${'['.repeat(150)}${']'.repeat(150)}`;
   for (const [text, message] of [
-    [`${csvOf(2000)}7,x`, /line 2002: the key is repeated: id="7", first used on line 9\n/],
-    ['[{"id":1},{"id":"1"},{"id":1.0}]', /line 1, record 3: .* first used in record 1\n/],
+    [`${csvOf(2000)}7,x`, /line 2002: the key is repeated: id="7", first used on line 9; /],
+    ['[{"id":1},{"id":"1"},{"id":1.0}]', /line 1, record 3: .* first used in record 1; /],
     ['id,a\n\n ,x', /line 3: the key is missing/],
     ['{"id":1}\n{"ID":2,"a":3}', /line 2: the key "id" is missing: the fields are "ID", "a"/],
     ['{"id":[1]}', /line 1: the key must be/],
@@ -65,7 +111,18 @@ test('names the line of an invalid key or value, and leaves no store', async () 
 
 test('rejects flags that do not fit', async () => {
   await assertFails('', /--no-quotes needs --map/, ['--no-quotes'], 2);
-  for (const flags of ['--partial', '--key b', '--type a=int', '--encoding x', '--delimiter ab'])
+  for (const flags of [
+    '--partial',
+    '--key b',
+    '--type a=int',
+    '--encoding x',
+    '--delimiter ab',
+    '--date-order ydm',
+    '--time-zone local',
+    '--time-zone BST',
+    '--records .a',
+    '--records a --delimiter ,',
+  ])
     await assertFails('', new RegExp(flags.split(' ')[0]), [...FLAGS, ...flags.split(' ')], 2);
 });
 
@@ -93,7 +150,7 @@ test('can be repeated after it was killed while creating the store', async () =>
 
 test('loads the parsers only with --map', () => {
   writeFileSync(file, '');
-  // Papa Parse is CommonJS, so it appears in this cache. The same module imports both parsers.
+  // Papa Parse is CommonJS, so it appears in this cache. The same module imports the other parsers.
   const preload = `${file}.cjs`;
   writeFileSync(
     preload,

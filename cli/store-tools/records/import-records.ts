@@ -15,7 +15,7 @@ import { type RecordInput, readRecords } from './read-records.ts';
 import { atLine, type InputRecord, inputError, type RecordOptions } from './record.ts';
 import { RecordKeys } from './record-keys.ts';
 
-/** The size of the changes before the first checkpoint. A short record needs ten times its size in the heap. */
+/** Limits the changes before the first checkpoint. In the heap, a short record is several times larger. */
 const HEAP_SHARE = 1 / 64;
 
 export interface RecordImportOptions extends RecordOptions {

@@ -44,7 +44,7 @@ class JsonReader {
   readonly #tokenize = jsonTokenizer(true);
   readonly #builder: ValueBuilder;
   readonly #converter: FieldConverter;
-  /** Sees the tokens around the array of `--records`. Without the flag, it sees the first top-level object. */
+  /** Sees the tokens around the array of `--records`. Without the flag, it sees the first object. */
   readonly #wrapper: JsonWrapper;
   /** The fields of `--type` that no record has had so far. */
   readonly #unseen: Set<string>;
@@ -96,7 +96,7 @@ class JsonReader {
     throw inputError(`no record has the field ${show(name)} for --type: ${fields}`);
   }
 
-  /** Whether the only object so far holds the records, rather than being one. A second object disproves it. */
+  /** Whether the only object so far seems to hold the records. A second object disproves it. */
   get #mayBeWrapper(): boolean {
     const { key, records } = this.#options;
     return (

@@ -22,7 +22,7 @@ const CHOOSE_MARK = 'name the decimal mark, with --decimal . or --decimal ,';
 
 export class NumberReader {
   readonly #options: RecordOptions;
-  /** A cell such as `1.045` that was read as a fraction, and a cell such as `1.045,25` that contradicts it. */
+  /** A cell such as `1.045` that was read as a fraction, and one such as `1.045,25` that contradicts it. */
   #assumedPoint: string | undefined;
   #provenComma: string | undefined;
 

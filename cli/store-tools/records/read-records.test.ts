@@ -6,48 +6,20 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { checkRandom } from '../../../tango-objects/testing/support/any-store.ts';
-import { readRecords } from './read-records.ts';
 import {
-  type FieldType,
-  type InputRecord,
-  RECORD_BYTES_MAX,
-  type RecordOptions,
-} from './record.ts';
+  assertRejected,
+  assertValues,
+  CHUNK_BYTES,
+  chunksOf,
+  type Input,
+  type Options,
+  read,
+  typed,
+} from '../testing/record-readers.ts';
+import { type FieldType, RECORD_BYTES_MAX } from './record.ts';
 
-type Options = Partial<RecordOptions> & { readonly file?: string };
-type Input = string | Buffer;
-
-const CHUNK_BYTES = 64 * 1024;
 const THIS_TEST = 'cli/store-tools/records/read-records';
 
-async function* chunksOf(input: Input, size = CHUNK_BYTES): AsyncGenerator<Uint8Array> {
-  const bytes = Buffer.from(input);
-  for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
-}
-
-async function read(source: AsyncIterable<Uint8Array>, { file, ...options }: Options = {}) {
-  const records: InputRecord[] = [];
-  const notes: string[] = [];
-  const note = (text: string) => notes.push(text);
-  for await (const batch of readRecords({ source, file }, { key: 'id', ...options }, note))
-    records.push(...batch);
-  return { records, notes, values: records.map(({ fields }) => fields) };
-}
-
-async function assertValues(input: Input, expected: unknown[], options?: Options): Promise<void> {
-  for (const size of [1, CHUNK_BYTES])
-    deepStrictEqual((await read(chunksOf(input, size), options)).values, expected);
-}
-
-async function assertRejected(input: Input, message: RegExp, options?: Options): Promise<void> {
-  for (const size of [1, CHUNK_BYTES]) {
-    const error = await errorOf(() => read(chunksOf(input, size), options));
-    assert.match(error.message, message, `${error.message} must match ${message}`);
-    assert.is(error.code, 'ERR_INVALID_ARGUMENT');
-  }
-}
-
-const typed = (type: FieldType, field = 'v'): Options => ({ type: new Map([[field, type]]) });
 const utf16 = (text: string) => Buffer.from(text, 'utf16le');
 const windows1252 = (text: string) => Buffer.from(text.replace('€', '\x80'), 'latin1');
 
@@ -95,7 +67,10 @@ const SAVED: Record<string, readonly [string, Options?]> = {
   'spaces after the delimiters': [CSV.replaceAll(',', ', '), { trim: true }],
 };
 for (const [name, [input, options]] of Object.entries(SAVED))
-  test(`reads CSV with ${name}`, () => assertValues(input, VALUES, options));
+  test(`reads CSV with ${name}`, async () => {
+    const keys = ['id', 'name,id', ...(input.includes('I D') ? [] : [undefined])];
+    for (const key of keys) await assertValues(input, VALUES, { ...options, key });
+  });
 
 const REJECTED: Record<string, readonly [Input, RegExp, Options?]> = {
   'an empty input': [' \n', /is empty/],
@@ -182,6 +157,61 @@ test('notes the signs of a wrong header and of unintended quotes', async () => {
   assert.match(await notesOf('Sorted by,id\nid,name\n1,a'), '--header-line');
   assert.match(await notesOf('id\tn\n1\t"a\n2\t5"'), '--no-quotes');
   assert.match(await notesOf('id,n\n1, "a"'), 'follow a space');
+});
+
+test('finds the header and the delimiter without a key', async () => {
+  for (const [text, names, count] of [
+    ['kind\ngull\ngull\n', ['kind'], 2],
+    ['note\na\nb;c\nd;e\nf\ng|h\n', ['note'], 5],
+    ['a;b\n1,5;2,5\n3,5;4,5\n', ['a', 'b'], 2],
+    ['name;price, EUR\nx;1,5\n', ['name', 'price, EUR'], 1],
+    ['a,tags\n1,x|y|z\n2,x|y|z\n', ['a', 'tags'], 2],
+    ['"a,b";"c"\n"1,2";"3"\n', ['a,b', 'c'], 1],
+    ['a,b,c\n1,,\n2,x,\n3,x,\n', ['a', 'b', 'c'], 3],
+    ['a,b\n\nx,y\n\nz,w\n', ['a', 'b'], 2],
+    ['a,b\nx,NA\ny,1\n', ['a', 'b'], 2],
+    ['One\nTwo\nThree\na\tb\n1\t2\n', ['a', 'b'], 1],
+    ['Source,WDI,\n\nUpdated,today,\n\nland,code,x\na,b,1\nc,d,2\n', ['land', 'code', 'x'], 2],
+    [`a,code\n1,"${'x;y,z,w\n'.repeat(80)}"\n`, ['a', 'code'], 1],
+  ] as const) {
+    const { values, notes } = await read(chunksOf(text), { key: undefined });
+    assert.equal([Object.keys(values[0]), values.length], [names, count], text);
+    assert.match(notes.join(), /line \d is the header \(if it is a title, use --header-line\)/);
+  }
+});
+
+test('asks for --header-line if a title has the shape of a header', async () => {
+  for (const text of [
+    'Prices, 2026\nname,price\nlamp,5\n',
+    'Staff, north\n\nname,city\nAnn,Rome\n',
+    'Report,2026,\nname,a,b\nx,y,z\nx,y,z\n',
+    'a,b\n1,2,3\n4,5,6\n',
+    'price\n1,5\n2,5\n',
+    'a,b\n1,x;y\n2,x;y\nz;w\n',
+  ])
+    await assertRejected(text, /^line 1: .*--header-line 1 .*--header-line [23] /, {
+      key: undefined,
+    });
+  const options = { key: undefined, headerLine: 2 };
+  await assertValues('Prices, 2026\nname;v\nx;1,5\n', [{ name: 'x', v: '1,5' }], options);
+  await assertValues('A, B\nname,v\nx,1\n', [{ name: 'x', v: 1 }], {
+    ...options,
+    ...typed('number'),
+  });
+});
+
+test('notes a last row of totals, and names it in an error', async () => {
+  for (const [rows, count] of [
+    ['1,5\nTotal,5\n,\n', 1],
+    ['1,5\n,TOTALS:', 1],
+    ['Total,5\nTotally,5', 0],
+  ] as const) {
+    const { values, notes } = await read(chunksOf(`id,v\n${rows}`));
+    assert.is(values.length, 2);
+    assert.is(notes.filter((note) => /line 3, starts with "Total"/.test(note)).length, count);
+  }
+  await assertRejected('id,v\n1,5\nTotal,5', /^line 3: .*row of totals/, typed('number', 'id'));
+  await assertRejected('id,v\n1,5\nTotal: 5', /^line 3: .*row of totals/);
 });
 
 test('accepts a column without a name as the key', () =>

@@ -1,0 +1,50 @@
+/** Runs the readers of CSV and JSON without a store. The key is `id` unless the options replace it. */
+import { deepStrictEqual } from 'node:assert';
+import * as assert from 'uvu/assert';
+import { errorOf } from '../../../shared-memory/testing/fixtures.ts';
+import { readRecords } from '../records/read-records.ts';
+import type { FieldType, InputRecord, RecordOptions } from '../records/record.ts';
+
+export type Options = Partial<RecordOptions> & { readonly file?: string };
+export type Input = string | Buffer;
+
+export const CHUNK_BYTES = 64 * 1024;
+
+export async function* chunksOf(input: Input, size = CHUNK_BYTES): AsyncGenerator<Uint8Array> {
+  const bytes = Buffer.from(input);
+  for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+}
+
+export async function read(source: AsyncIterable<Uint8Array>, { file, ...options }: Options = {}) {
+  const records: InputRecord[] = [];
+  const notes: string[] = [];
+  const note = (text: string) => notes.push(text);
+  for await (const batch of readRecords({ source, file }, { key: 'id', ...options }, note))
+    records.push(...batch);
+  return { records, notes, values: records.map(({ fields }) => fields) };
+}
+
+export async function assertValues(
+  input: Input,
+  expected: unknown[],
+  options?: Options,
+): Promise<void> {
+  for (const size of [1, CHUNK_BYTES])
+    deepStrictEqual((await read(chunksOf(input, size), options)).values, expected);
+}
+
+export async function assertRejected(
+  input: Input,
+  message: RegExp,
+  options?: Options,
+): Promise<void> {
+  for (const size of [1, CHUNK_BYTES]) {
+    const error = await errorOf(() => read(chunksOf(input, size), options));
+    assert.match(error.message, message, `${error.message} must match ${message}`);
+    assert.is(error.code, 'ERR_INVALID_ARGUMENT');
+  }
+}
+
+export const typed = (type: FieldType, field = 'v'): Options => ({
+  type: new Map([[field, type]]),
+});
