@@ -1,6 +1,6 @@
 /** Finds the delimiter and the header of a CSV or TSV file, and names its columns. */
 import { show } from '../../../common/arguments.ts';
-import { type Dialect, firstRow, type Header, isBlank, widthOf } from './csv-rows.ts';
+import { type Dialect, firstRow, type Header, isBlank, sampleRows, widthOf } from './csv-rows.ts';
 import { headerByShape } from './csv-shape.ts';
 import { HEAD_LENGTH_MAX, LINE_BREAKS } from './input-text.ts';
 import { folded, inputError, listFields, type Note, type RecordOptions } from './record.ts';
@@ -25,14 +25,17 @@ export function findHeader(head: string, options: RecordOptions): Header {
   const lines = head.slice(0, HEAD_LENGTH_MAX).split(LINE_BREAKS, HEAD_LINES_MAX);
   if (key === undefined) {
     const named = type && headerWith([...type.keys()], lines, options);
+    if (named !== undefined && named.width > 1) return named;
     const isCut = head.length > HEAD_LENGTH_MAX && lines.length > 1;
-    return named ?? headerByShape(isCut ? lines.slice(0, -1) : lines, options);
+    return headerByShape(isCut ? lines.slice(0, -1) : lines, options);
   }
   const [whole, names] = [headerWith([key], lines, options), splitKey(key)];
   const split = names.length > 1 ? headerWith(names, lines, options) : undefined;
   // The header `a,b` is also a single name if it is split at another delimiter. The records then decide.
   const hasColumns = (header: Header): boolean =>
-    lines.slice(header.skipped + 1).some((line) => line.includes(header.dialect.delimiter));
+    sampleRows(lines.slice(header.skipped + 1), header.dialect).some(
+      ({ cells }) => cells.length > 1,
+    );
   const found = whole?.width === 1 && split && hasColumns(split) ? split : (whole ?? split);
   if (found !== undefined) return found;
   // The error message lists the fields of the most likely header.

@@ -11,7 +11,7 @@ import {
 } from './csv-header.ts';
 import { csvRows, isBlank, type Row } from './csv-rows.ts';
 import { FieldConverter } from './field-types.ts';
-import { countLineBreaks, peekText, skipLines } from './input-text.ts';
+import { countLineBreaks, LINE_BREAKS, peekText, skipLines } from './input-text.ts';
 import {
   atLine,
   type Fields,
@@ -34,7 +34,10 @@ export async function* csvRecords(
   const isEnough = (text: string): boolean => countLineBreaks(text) >= HEAD_LINES_MAX;
   const { head, all } = await peekText(skipLines(chunks, headerLine - 1), isEnough);
   const { dialect, skipped } = findHeader(head, options);
-  if (skipped > 0) note(`skipped ${count(skipped, 'line')} above the header`);
+  if (skipped > 0) {
+    const title = head.split(LINE_BREAKS, skipped).join('\n');
+    note(`skipped ${count(skipped, 'line')} above the header: ${show(title)}`);
+  }
   let columns: Columns | undefined;
   let last: Row | undefined;
   for await (const rows of csvRows(skipLines(all, skipped), dialect, headerLine + skipped)) {
@@ -125,7 +128,11 @@ class Columns {
           ? `quote a cell that contains ${delimiter}, and remove a surplus ${delimiter} at the end`
           : `add the missing ${delimiter}, or remove the line if it is not a record`;
       const other = this.#isFirstRow ? '; if this row is the header, use --header-line' : '';
-      throw inputError(`${text}; ${remedy}${other}`);
+      const single =
+        length === 1 && this.#options.delimiter === ','
+          ? '; for a single column, use --delimiter tab'
+          : '';
+      throw inputError(`${text}; ${remedy}${other}${single}`);
     }
     // In a list of words, the name of the only column may well be one of the words.
     if (length > 1 && cells.every((cell, column) => simplified(cell) === this.#header[column]))
@@ -134,14 +141,14 @@ class Columns {
 
   /** Notes the signs that a valid file may not mean what its author intended. */
   #noteDoubts(cells: readonly string[]): void {
-    const { delimiter } = this.#options;
-    if (
-      this.#isFirstRow &&
-      keyNamesIn(this.#names, this.#options).some((name) => hasName(cells, name))
-    )
-      this.#note(
-        "the first record contains the key's name; if it is the header, use --header-line",
-      );
+    const { delimiter, type } = this.#options;
+    if (this.#isFirstRow) {
+      const names = [...keyNamesIn(this.#names, this.#options), ...(type?.keys() ?? [])];
+      if (names.some((name) => hasName(cells, name)))
+        this.#note(
+          "the first record contains a field's name; if it is the header, use --header-line",
+        );
+    }
     this.#isFirstRow = false;
     for (const cell of cells) {
       if (delimiter === '\t' && cell.includes('\t'))

@@ -87,7 +87,7 @@ export function firstRow(text: string, dialect: Dialect): string[] | undefined {
   return error === undefined ? cells : undefined;
 }
 
-/** Splits the first lines of a file, which may include a title with stray quotes, and end inside a cell. */
+/** Returns the rows that are not blank. The lines may have a title with stray quotes, and end in a cell. */
 export function sampleRows(lines: readonly string[], dialect: Dialect): SampleRow[] {
   const rows: SampleRow[] = [];
   for (let start = 0; start < lines.length; start = rows[rows.length - 1].end) {
@@ -96,7 +96,7 @@ export function sampleRows(lines: readonly string[], dialect: Dialect): SampleRo
     else if (error.code === 'MissingQuotes' && start > 0) break;
     else rows.push({ start, end: start + 1, cells: lines[start].split(dialect.delimiter) });
   }
-  return rows;
+  return rows.filter(({ cells }) => widthOf(cells) > 0);
 }
 
 export function isBlank(cell: string): boolean {

@@ -12,8 +12,6 @@ import { atLine, inputError, type RecordOptions } from './record.ts';
 
 /** In order of preference. Cells that contain commas are more common than cells with tabs or semicolons. */
 const DELIMITERS = ['\t', ';', ',', '|'];
-/** A number, a date or a time. */
-const NUMERIC = /^\s*[+-]?\.?\d[\d\s.,:/TZ+-]*$/;
 
 /** The rows that are not blank, split at one delimiter. */
 interface Table {
@@ -32,10 +30,18 @@ export function headerByShape(lines: readonly string[], options: RecordOptions):
     .flatMap(
       (tried) => tableOf(lines, { delimiter: tried, quotes }, headerLine !== undefined) ?? [],
     )
-    .sort((a, b) => a.misfits - b.misfits || a.header.start - b.header.start);
-  const [table] = tables;
-  if (table === undefined) return { dialect: { delimiter: delimiter ?? ',', quotes }, skipped: 0 };
-  const rival = headerLine === undefined ? rivalHeader(table, tables, options) : undefined;
+    .sort(
+      (a, b) =>
+        a.misfits - b.misfits ||
+        a.header.start - b.header.start ||
+        b.header.cells.length - a.header.cells.length,
+    );
+  const dialect = { delimiter: delimiter ?? ',', quotes };
+  const [header, ...records] = sampleRows(lines, dialect);
+  if (header === undefined) return { dialect, skipped: 0 };
+  const [table = { dialect, titles: [], header, records, misfits: 0 }] = tables;
+  const rival =
+    headerLine === undefined ? rivalHeader(table, tables, options.null ?? []) : undefined;
   if (rival === undefined) return { dialect: table.dialect, skipped: table.header.start };
   const [first, second] = [rival.start + 1, table.header.start + 1].sort((a, b) => a - b);
   const remedy = `use --header-line ${first} if it is the header, or --header-line ${second} to skip it`;
@@ -44,7 +50,7 @@ export function headerByShape(lines: readonly string[], options: RecordOptions):
 
 /** The header is the first row that is as wide as a typical row. Returns undefined for a single column. */
 function tableOf(lines: readonly string[], dialect: Dialect, isFirst: boolean): Table | undefined {
-  const rows = sampleRows(lines, dialect).filter(({ cells }) => widthOf(cells) > 0);
+  const rows = sampleRows(lines, dialect);
   const split = rows.filter(({ cells }) => cells.length > 1);
   if (split.length === 0 || (isFirst && split[0] !== rows[0])) return undefined;
   const widths = split.map(({ cells }) => widthOf(cells)).filter((width) => width > 1);
@@ -67,32 +73,59 @@ function tableOf(lines: readonly string[], dialect: Dialect, isFirst: boolean): 
 function rivalHeader(
   table: Table,
   all: readonly Table[],
-  options: RecordOptions,
+  nulls: readonly string[],
 ): SampleRow | undefined {
   const { titles, header, records } = table;
-  const title = titles.at(-1);
-  // Never skip what may be records: rows of several cells, or rows above a row that starts with a number.
   const wide = titles.filter(({ cells }) => widthOf(cells) > 1);
-  if (wide.length > 0 && title?.end === header.start) return wide[0];
-  if (title !== undefined && NUMERIC.test(header.cells[0])) return titles[0];
+  // Rows of several cells may be records, unless blank lines set each of them apart.
+  if (wide.some(({ end }) => [...wide, header].some(({ start }) => start === end))) return wide[0];
+  if (titles.length > 0 && !isEvidentHeader(table, nulls)) return titles[0];
   const earlier = all.find(
     (other) => other.header.start < header.start && 2 * other.misfits <= other.records.length,
   );
-  if (earlier !== undefined) return earlier.header;
-  return resemblesHeader(header, records, options.null ?? []) ? records[0] : undefined;
+  return earlier?.header ?? (mayBeTitle(table, nulls) ? records[0] : undefined);
 }
 
-/** Whether the first record has only words, and follows a blank line or heads a column of numbers. */
-function resemblesHeader(
-  header: SampleRow,
-  [first, ...others]: readonly SampleRow[],
+/** Whether the rows above the header are a title, rather than the start of a single column. */
+function isEvidentHeader({ titles, header, records }: Table, nulls: readonly string[]): boolean {
+  if (isNumeric(header.cells[0])) return false;
+  if (titles[titles.length - 1].end < header.start || headsNumbers(header, records, nulls))
+    return true;
+  const isValue = (cell: string, column: number): boolean =>
+    isNumeric(cell) || (!isBlank(cell) && records.some(({ cells }) => cells[column] === cell));
+  return titles.length === 1 && !header.cells.some(isValue);
+}
+
+/** Whether the first record looks like a header below a title. */
+function mayBeTitle(
+  { header, records: [first, ...others] }: Table,
   nulls: readonly string[],
 ): boolean {
-  const isName = (cell: string): boolean =>
-    !isBlank(cell) && !NUMERIC.test(cell) && !NULL_LIKE.test(cell.trim()) && !nulls.includes(cell);
-  if (others.length === 0 || !first.cells.every(isName)) return false;
-  if (first.start - header.end > others[0].start - first.end) return true;
-  return first.cells.some((_, column) =>
-    others.every(({ cells }) => NUMERIC.test(cells[column] ?? '')),
+  if (others.length === 0) return false;
+  const followsGap = first.start - header.end > others[0].start - first.end;
+  if (first.cells.some(isNumeric)) return followsGap && header.cells.some(isNumeric);
+  return (
+    followsGap || widthOf(first.cells) > widthOf(header.cells) || headsNumbers(first, others, nulls)
   );
+}
+
+/** Whether `row` has a word above a column of numbers. */
+function headsNumbers(
+  row: SampleRow,
+  below: readonly SampleRow[],
+  nulls: readonly string[],
+): boolean {
+  const hasValue = (cell = ''): boolean =>
+    !isBlank(cell) && !NULL_LIKE.test(cell.trim()) && !nulls.includes(cell);
+  return row.cells.some((name, column) => {
+    const values = below.map(({ cells }) => cells[column]).filter((cell) => hasValue(cell));
+    return (
+      /^\s*\p{L}/u.test(name) && hasValue(name) && values.length > 0 && values.every(isNumeric)
+    );
+  });
+}
+
+/** Whether the cell is a number, a date or a time. */
+function isNumeric(cell: string): boolean {
+  return /^\s*[+-]?\.?\d[\d\s.,:/TZ+-]*$/.test(cell);
 }

@@ -16,30 +16,33 @@ const MONTHS =
   );
 const WEEKDAYS = 'monday tuesday wednesday thursday friday saturday sunday'.split(' ');
 
-const WEEKDAY = /(?:(?<weekday>[a-z]{3,9})\.?,? )?/;
+const WEEKDAY = /(?:(?<weekday>(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*)\.?,? )?/;
 const DAYS = [
-  /(?<year>\d{4}|[+-]\d{6})(?<mark>[-/. ])(?<month>\d\d?|[a-z]{3,9})\k<mark>(?<day>\d\d?)/,
+  /(?<year>\d{4}|[+-]\d{6})(?<mark>[-/.: ])(?<month>\d\d?|[a-z]{3,9})\k<mark>(?<day>\d\d?)/,
   /(?<first>\d\d?)(?<mark>[-/]|\. ?)(?<last>\d\d?)\k<mark>(?<year>\d{4})/,
-  /(?<day>\d\d?)(?:st|nd|rd|th|\.)?[-/ ]?(?<month>[a-z]{3,9})\.?,?[-/ ]?(?<year>\d{4})/,
+  /(?<day>\d\d?)(?:st|nd|rd|th|\.)?(?:[-/ ]| of )?(?<month>[a-z]{3,9})\.?,?[-/ ]?(?<year>\d{4})/,
   /(?<month>[a-z]{3,9})\.?[-/ ](?<day>\d\d?)(?:st|nd|rd|th)?(?:, |[-/, ])(?<year>\d{4})/,
   /(?<year>[12]\d{3})(?<month>\d\d)(?<day>\d\d)/,
 ];
 const BEFORE_CLOCK = /(?:[T:]|,? (?:at )?)/;
-const CLOCK =
-  /(?<hour>[01]?\d|2[0-3]):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?/;
+const CLOCK = /(?<hour>[01]?\d|2[0-3])(?::(?<minute>[0-5]\d)|(?= ?[AP]\.?M\b))/;
+const SECONDS = /(?::(?<second>[0-5]\d)(?:[.,](?<fraction>\d+))?)?/;
 const HALF_DAY = /(?: ?(?<half>[AP])\.?M\.?(?![a-z]))?/;
 const ZONE = /(?: ?(?<zone>[a-z(+-].*))?/;
 const SPELLINGS = DAYS.map((day) => {
-  const time = `(?:${BEFORE_CLOCK.source}${CLOCK.source}${HALF_DAY.source})?${ZONE.source}`;
+  const time = `(?:${BEFORE_CLOCK.source}${CLOCK.source}${SECONDS.source}${HALF_DAY.source})?${ZONE.source}`;
   return new RegExp(`^${WEEKDAY.source}${day.source}${time}$`, 'i');
 });
 /** For rewriting `Sat Jan 31 10:00:00 UTC 2026`, `10:00 31 Jan 2026` and `20260131T100000Z`. */
-const YEAR_AFTER_CLOCK = /^([a-z]{3} [a-z]{3} \d\d?)( [\d:.]+(?: \S+){0,2}?)( \d{4})\b/i;
+const YEAR_AFTER_CLOCK =
+  /^([a-z]{3} (?:[a-z]{3} \d\d?|\d\d? [a-z]{3}))( [\d:.]+(?: \S+){0,2}?)( \d{4})\b/i;
 const DAY_AFTER_CLOCK = /^(\d\d?:[\d:.]+(?: ?[AP]M)?),? (.*?\d{4}\S*)/i;
-const BASIC_CLOCK = /^(\d{8}T\d\d)(\d\d)(\d\d)/i;
+const BASIC_CLOCK = /^(\d{8})(?:T|(?=\d{6}))(\d\d)(\d\d)(\d\d)?/i;
 
 const UTC = /^(?:Z|UTC|GMT|\(UTC\)|\+00:?00 (?:UTC|GMT))$/i;
-const OFFSET = /^(?:UTC|GMT)?([+-])([01]\d|2[0-3]|\d(?!\d))(?::?([0-5]\d)(?::([0-5]\d))?)?$/i;
+const OFFSET =
+  /^(?:UTC|GMT)?([+-])([01]\d|2[0-3]|(?<=[CT].)\d(?!\d))(?::?([0-5]\d)(?::([0-5]\d))?)?$/i;
+const ISO_WITH_OFFSET = /\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d)? ?[+-]\d\d(?::?\d\d)?$/i;
 /** JavaScript, Java and Go write the name of the zone after its offset. */
 const ZONE_COMMENT = /(?<=\d)(?: \([^()]+\)|\[[\w/+-]+\]| (?!GMT)[A-Z]{2,4}T)$/;
 
@@ -65,7 +68,7 @@ export class DateReader {
   read(text: string): Date {
     const parts = partsOf(text);
     const { hour, fraction = '', zone } = parts;
-    const offset = zone === undefined ? 0 : offsetOf(zone, hour !== undefined, text);
+    const offset = zone === undefined ? 0 : offsetOf(zone, parts, text);
     const isLocal = hour !== undefined && zone === undefined;
     this.#checkFlags(parts.first !== undefined, isLocal);
     const clock = clockOf(parts, this.#order);
@@ -117,7 +120,10 @@ function partsOf(text: string): Parts {
     .replace(/\s+/g, ' ')
     .replace(YEAR_AFTER_CLOCK, '$1$3$2')
     .replace(DAY_AFTER_CLOCK, '$2 $1')
-    .replace(BASIC_CLOCK, '$1:$2:$3');
+    .replace(
+      BASIC_CLOCK,
+      (_, day, hour, minute, second = '00') => `${day}T${hour}:${minute}:${second}`,
+    );
   for (const spelling of SPELLINGS) {
     const parts = spelling.exec(normal)?.groups;
     if (parts !== undefined) return parts;
@@ -155,16 +161,16 @@ function numberOfName(word: string, names: readonly string[]): number {
 }
 
 /** Returns the offset, in milliseconds, that the end of `text` states. */
-function offsetOf(zone: string, hasClock: boolean, text: string): number {
+function offsetOf(zone: string, { hour, second }: Parts, text: string): number {
   if (UTC.test(zone)) return 0;
-  if (hasClock && /^[A-Z]{2,4}T$/.test(zone))
+  if (hour !== undefined && /^[A-Z]{2,4}T$/.test(zone))
     throw inputError(
       `${zone} may name several zones: write an offset, or remove it and use --time-zone`,
     );
   const [, sign, hours, minutes = 0, seconds = 0] =
     OFFSET.exec(zone.replace(ZONE_COMMENT, '')) ?? [];
-  // After a day in any other spelling than that of ISO 8601, `-10:00` may be a time.
-  if (sign === undefined || !(hasClock || /\d{4}-\d\d-\d\d ?[+-]\d\d(?::?\d\d)?$/.test(text)))
-    throw inputError(EXPECTED);
+  // Except in ISO 8601, `-11:00` after a day may be a time, and after `10:00` the end of a period.
+  const mayBeTime = hour === undefined || (second === undefined && /^-\d\d(?::\d\d)?$/.test(zone));
+  if (sign === undefined || (mayBeTime && !ISO_WITH_OFFSET.test(text))) throw inputError(EXPECTED);
   return Number(`${sign}1000`) * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds));
 }

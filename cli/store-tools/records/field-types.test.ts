@@ -41,6 +41,7 @@ test('reads unambiguous dates in the same way with any flags', () => {
     '2026-09-03 13:04:00 UTC|2026-09-03 15:04:00.000000+02|2026-09-03t09:34 -0330|20260903T130400Z',
     'Thu, 03 Sep 2026 13:04:00 GMT|Thu Sep  3 13:04:00 UTC 2026|Thu Sep 3 15:04:00 2026 +0200',
     '13:04:00  3 Sep 2026 UTC|13:04, 3 September 2026 (UTC)',
+    'Thu 3 Sep 13:04:00 UTC 2026|20260903T1304Z|20260903130400 UTC|2026:09:03 15:04:00 GMT+2',
     '03/Sep/2026:13:04:00 +0000|September 3, 2026 at 1:04\u202fPM UTC|2026-09-03 13:04:00 +0000 UTC',
     'Thu Sep 03 2026 15:04:00 GMT+0200 (CEST)|2026-09-03T15:04+02:00[Europe/Oslo]',
   ];
@@ -55,6 +56,7 @@ test('needs a flag for the order of day and month, and for a local time', () => 
   assertInvalid('date', '2026-01-31 10:00:00|31 Jan 2026 0:00', /--time-zone/);
   assertInvalid('date', '1/2/2026 10:00', /--date-order.*--time-zone/);
   assertInvalid('date', '31/01/2026', /no such date with --date-order mdy/, { dateOrder: 'mdy' });
+  assertDate('31st of January 2026 3 PM', '2026-01-31T14:00Z', OSLO);
   assertDate('01/02/2026', '2026-02-01', { dateOrder: 'dmy' });
   assertDate('1/2/2026 12:30 AM', '2026-01-02T04:00Z', { dateOrder: 'mdy', timeZone: '-03:30' });
   assertDate('2026-01-31 12:30 pm', '2026-01-31T12:30Z', { timeZone: 'UTC' });
@@ -73,6 +75,7 @@ test('rejects invalid and incomplete dates', () => {
   for (const texts of [
     '2026-02-30|2026-00-10|31 Jum 2026|31 Mai 2026|1/2/26|31-Jan-26|2026|2026-01|Jan 2026|1769853600|10:00',
     '2026-01-31 24:00|2026-01-31 10:60|2026-01-31 13:00 PM|2026-01-31 10:00 CST|Mon, 31 Jan 2026',
+    'Jan 31 2026 9:00-5|31 Jan 2026 10:00-11:00|due 2026-01-31|1769853600000',
     '0044-03-15 10:00:00+00 BC|2026/01/31-10:00|2026-01-31 10:00+25|2026-01-31 x|+275760-09-14',
   ])
     assertInvalid('date', texts, /cannot be read as date/, { ...OSLO, dateOrder: 'dmy' });
@@ -136,10 +139,10 @@ test('does not read a point in two ways', async () => {
 });
 
 test('stores the texts of --null as null, and suggests the flag', async () => {
-  const options = { ...typed('number'), null: ['NA', '\\N'] };
+  const options = { ...typed('number'), null: ['NA', '\\N', '-9'] };
   const values = [{ id: 'na', v: null, w: null }];
   await assertValues('id,v,w\nna, NA,\\N', values, options);
-  await assertValues('{"id":"na","v":"NA","w":"NA"}', values, options);
+  await assertValues('{"id":"na","v":-9,"w":"NA"}', values, options);
   for (const type of ['number', 'bigint', 'boolean', 'date', 'json'] as const)
     assertInvalid(type, 'NA|NULL|\\N', /use --null (NA|NULL|'\\N')$/);
 });

@@ -20,7 +20,7 @@ export const NULL_LIKE =
 /** Converts the records of one input. */
 export class FieldConverter {
   readonly #types: readonly (readonly [string, FieldType])[];
-  readonly #nulls: ReadonlySet<unknown>;
+  readonly #nulls: ReadonlySet<string>;
   readonly #parsers: Record<Exclude<FieldType, 'string'>, (text: string) => unknown>;
 
   constructor(options: RecordOptions, note: Note) {
@@ -40,7 +40,8 @@ export class FieldConverter {
   convert(fields: Fields): void {
     if (this.#nulls.size > 0)
       for (const name of Object.keys(fields))
-        if (this.#nulls.has(fields[name])) fields[name] = null;
+        if (typeof fields[name] !== 'object' && this.#nulls.has(String(fields[name])))
+          fields[name] = null;
     for (const [name, type] of this.#types) {
       if (!Object.hasOwn(fields, name)) continue;
       try {

@@ -114,12 +114,18 @@ class JsonReader {
     return remedy && `if this object holds the records, ${remedy}`;
   }
 
+  get #sizeRemedy(): string {
+    return this.#isOutsideRecords
+      ? 'the limit also applies to a string outside the array'
+      : 'check for a missing quote or bracket';
+  }
+
   #readPiece(piece: string | undefined): void {
     try {
       const bytes = Buffer.byteLength(piece ?? '');
       this.#bytes += bytes;
       if (this.#bytes > RECORD_BYTES_MAX)
-        throw tooLargeError(this.#wrapperRemedy ?? 'check for a missing quote or bracket');
+        throw tooLargeError(this.#wrapperRemedy ?? this.#sizeRemedy);
       for (const token of this.#tokensOf(piece)) this.#readToken(token, bytes);
     } catch (error) {
       throw this.#located(error);

@@ -10,7 +10,7 @@ export class JsonWrapper {
   readonly #wanted: readonly string[] | undefined;
   /** The property name in each open object, and the index in each open array. */
   readonly #path: (string | number)[] = [];
-  /** The paths of the arrays that start with an object, unless they are inside another array. */
+  /** The paths of the arrays that contain an object, unless they are inside another array. */
   readonly #arrays = new Set<string>();
   #isFound = false;
 
@@ -51,7 +51,7 @@ export class JsonWrapper {
     const [path, wanted] = [this.#path, this.#wanted];
     const last = path.at(-1);
     if (typeof last === 'number') path[path.length - 1] = last + 1;
-    if (last === -1 && name === 'startObject') this.#addArray();
+    if (typeof last === 'number' && name === 'startObject') this.#addArray();
     if (path.length === wanted?.length && wanted.every((step, i) => step === String(path[i]))) {
       if (this.#isFound) throw inputError(`the path ${pathOf(wanted)} occurs twice`);
       this.#isFound = name === 'startArray';

@@ -169,6 +169,9 @@ test('finds the header and the delimiter without a key', async () => {
     ['"a,b";"c"\n"1,2";"3"\n', ['a,b', 'c'], 1],
     ['a,b,c\n1,,\n2,x,\n3,x,\n', ['a', 'b', 'c'], 3],
     ['a,b\n\nx,y\n\nz,w\n', ['a', 'b'], 2],
+    ['a|b, c|d\n1|x, y|2\n', ['a', 'b, c', 'd'], 1],
+    ['Staff\nname,city\nAnn,Rome\n', ['name', 'city'], 1],
+    ['a,b\nx,<5\ny,6\n', ['a', 'b'], 2],
     ['a,b\nx,NA\ny,1\n', ['a', 'b'], 2],
     ['One\nTwo\nThree\na\tb\n1\t2\n', ['a', 'b'], 1],
     ['Source,WDI,\n\nUpdated,today,\n\nland,code,x\na,b,1\nc,d,2\n', ['land', 'code', 'x'], 2],
@@ -186,10 +189,18 @@ test('asks for --header-line if a title has the shape of a header', async () => 
     'Staff, north\n\nname,city\nAnn,Rome\n',
     'Report,2026,\nname,a,b\nx,y,z\nx,y,z\n',
     'a,b\n1,2,3\n4,5,6\n',
+    'name\nAlice\nSmith, John\nDoe, Jane\n',
+    'genres\nAction|Drama\nComedy|Drama\n',
+    'a,b\nx,1\n\nc,d,e\nx,1,2\ny,2,3\n',
+    'x\n"a"\t1\n"b"\t2\n',
+    'Sales, 2026\nname,n\nA,1\nC,\n',
+    'Sales, 2026\n\nregion,2025\nA,1\nB,2\n',
+    'Exported,today,\nname,city,x\nA,Oslo,\nB,Rome,\n',
+    'Report\n\nname\nA\nB\n',
     'price\n1,5\n2,5\n',
     'a,b\n1,x;y\n2,x;y\nz;w\n',
   ])
-    await assertRejected(text, /^line 1: .*--header-line 1 .*--header-line [23] /, {
+    await assertRejected(text, /^line 1: .*--header-line 1 .*--header-line [2-4] /, {
       key: undefined,
     });
   const options = { key: undefined, headerLine: 2 };
@@ -212,6 +223,11 @@ test('notes a last row of totals, and names it in an error', async () => {
   }
   await assertRejected('id,v\n1,5\nTotal,5', /^line 3: .*row of totals/, typed('number', 'id'));
   await assertRejected('id,v\n1,5\nTotal: 5', /^line 3: .*row of totals/);
+});
+
+test('reads a single column whose name contains a comma', async () => {
+  for (const header of ['a,b', '"a,b"'])
+    await assertValues(`${header}\n"x,y"\n`, [{ 'a,b': 'x,y' }], { key: 'a,b' });
 });
 
 test('accepts a column without a name as the key', () =>

@@ -21,7 +21,7 @@ export function recordOptions(): Option[] {
     option(
       '--key <field>',
       "the key's field, or a,b for an array key (default: the record's number)",
-      nameOption('--key'),
+      nameOption('--key', '; list several fields with commas'),
     ),
     option(
       '--records <path>',
@@ -82,10 +82,13 @@ export function recordFlagsOf(command: Command): RecordFlags | undefined {
   return { ...others, map };
 }
 
-function nameOption(flag: string): (text: string, previous: string | undefined) => string {
+function nameOption(
+  flag: string,
+  remedy = '',
+): (text: string, previous: string | undefined) => string {
   return (text, previous) => {
     if (text.trim() === '') throw new UsageError(`${flag} must not be empty`);
-    if (previous !== undefined) throw new UsageError(`${flag} can be given only once`);
+    if (previous !== undefined) throw new UsageError(`${flag} can be given only once${remedy}`);
     return text;
   };
 }
