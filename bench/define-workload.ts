@@ -82,7 +82,10 @@ export interface Settings extends Partial<Pick<StandardKnobs, 'clients' | 'clien
   readonly log?: OpenOptions | false;
   /** If false, the clients get no `tango`, because they attach to the log themselves. */
   readonly attach?: boolean;
-  /** The duration of the warm-up. By default, it lasts for 20,000 operations per client, or 3 s at most. */
+  /**
+   * A fixed duration for the warm-up, which by default lasts until the rate stops rising. `--warm-up-ms`
+   * overrides every value except 0, which is for a workload that measures cold code.
+   */
   readonly warmUpMs?: number | undefined;
   /** The time allowed for `setUp`, `client` and `verify`, and for a load's last call. Defaults to 20 s. */
   readonly timeoutMs?: number;

@@ -27,6 +27,7 @@ import {
 } from '../sweep/trial.ts';
 import { pointOf } from '../workloads/workload.ts';
 import { type Ratio, REPEATS_MIN, ratioOf } from './ratio.ts';
+import { compareWarmUps, withoutWarmUpKnob } from './warm-ups.ts';
 
 const WIDTH = 100;
 /** The number of spaces that `textTable` puts between columns. */
@@ -66,7 +67,7 @@ export async function compareFolders(
 ): Promise<void> {
   const runs = [await readRun(a), await readRun(b)] as const;
   checkComparable(...runs, anyway);
-  const points = commonPoints(...runs);
+  const points = commonPoints(...withoutWarmUpKnob(runs));
   const comparisons = comparePoints(points);
   if (comparisons.length === 0) {
     throw new UsageError(
@@ -134,6 +135,8 @@ function warnings(a: RunFile, b: RunFile, points: readonly CommonPoint[]): strin
       'The core-to-core latency was more than twice as long in one run as in the other';
     found.push(`${message}, which is enough to change multi-threaded results.`);
   }
+  const trials = points.map((point) => [point.a, point.b] as const);
+  found.push(...compareWarmUps([a, b], trials));
   found.push(...trialWarnings('a', points), ...trialWarnings('b', points));
   if (points.some((point) => [...point.a, ...point.b].some(isDisturbed))) {
     found.push('Load from other processes can cause some of the differences below.');

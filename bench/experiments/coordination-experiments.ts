@@ -13,6 +13,9 @@ const CALLS_PER_BURST = 16;
 /** The numbers of calls in flight. 0 selects blocking calls. */
 const windows = { quick: [0, 64], full: [0, 1, 64] };
 
+/** A newly started JVM is slow, so ZooKeeper needs more than the short warm-up. */
+const ZOOKEEPER_WARM_UP_MS = 5000;
+
 export const namespace = pointsExperiment({
   name: 'namespace',
   title: 'Namespace calls, moves and watches',
@@ -33,7 +36,9 @@ export const namespace = pointsExperiment({
         'ZooKeeper does not support such moves.',
     );
     const pointOn = (knobs: Knobs) => ({ workload: 'namespace', knobs });
-    const peersOf = (knobs: Knobs) => ({ zookeeper: pointOn({ ...knobs, store: 'zookeeper' }) });
+    const peersOf = (knobs: Knobs) => ({
+      zookeeper: pointOn({ ...knobs, store: 'zookeeper', warmUpMs: ZOOKEEPER_WARM_UP_MS }),
+    });
     const rows = NODE_CALLS.flatMap((operation) =>
       counts.flatMap((threads) =>
         // One node is moved back and forth, so moves cannot be concurrent.

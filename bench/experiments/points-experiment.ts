@@ -17,6 +17,7 @@ import { mergeNotes } from '../sweep/measured-run.ts';
 import type { Trial, TrialResult } from '../sweep/trial.ts';
 import { labelOf } from '../sweep/trial.ts';
 import { orderTrials, runTrial } from '../sweep/trial-runner.ts';
+import { SHORT_WARM_UP } from '../sweep/warm-up-text.ts';
 import { type Knobs, pointOf } from '../workloads/workload.ts';
 import { workloadNamed } from '../workloads/workloads.ts';
 
@@ -61,7 +62,7 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Point
 const TRIALS = {
   /** The duration of a trial. */
   seconds: { quick: 0.03, full: 0.5 },
-  /** The duration of the warm-up, for every store. With 0, the workload decides. */
+  /** The duration of the warm-up, for every store. With 0, it is short, unless the point sets one. */
   warmUpMs: { quick: 0, full: 0 },
   /** The maximum number of trials per point. */
   repeats: { quick: 1, full: 3 },
@@ -161,7 +162,10 @@ class Points {
 
   /** Returns the merged notes of all trials. */
   notes(): readonly string[] {
-    return mergeNotes([...this.#trials.values()].flat());
+    const trials = [...this.#trials.values()].flat();
+    const isShort = trials.some(({ warmUp }) => warmUp?.rule === 'short');
+    const short = `${SHORT_WARM_UP} A sweep warms up until its rate stops rising.`;
+    return [...mergeNotes(trials), ...(isShort ? [short] : [])];
   }
 
   /** Returns undefined if the point was omitted or all its trials failed. */
@@ -202,7 +206,8 @@ class Points {
         for (const [i, planned] of order.entries()) {
           const [key, trial] = all[planned.point];
           this.#report.progress(`point ${i + 1} of ${all.length}, repeat ${repeat}`);
-          const outcome = await runTrial({ ...trial, repeat, seconds }, { stop, warmUpMs });
+          const short = { ...trial, repeat, seconds, hasShortWarmUp: true };
+          const outcome = await runTrial(short, { stop, warmUpMs });
           if (outcome === 'interrupted') throw new Error('the experiment was interrupted');
           if ('failure' in outcome) {
             const label = labelOf(trial.point, Object.keys(trial.point.knobs));

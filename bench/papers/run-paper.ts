@@ -8,7 +8,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { UsageError } from '../../common/text/option-values.ts';
+import { flagOf, UsageError } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
 import { writeReport } from '../report/write-report.ts';
 import { ResultsFolder } from '../sweep/results-folder.ts';
@@ -27,7 +27,10 @@ import type { PaperExperiment } from './paper-experiment.ts';
 import { paperExperiment, paperValues } from './paper-experiments.ts';
 
 /** `command` is the command line, without the program name. */
-type PaperOptions = CommonFlags & { readonly command?: readonly string[] };
+type PaperOptions = CommonFlags & {
+  readonly command?: readonly string[];
+  readonly warmUpMs?: number;
+};
 
 /** The time that a sweep takes by default, and the part of a trial that starts and warms up its clients. */
 const SWEEP_SECONDS = 30;
@@ -96,23 +99,26 @@ export async function runPaper(
 
 /**
  * Plans the sweep, which may have no points. Throws a UsageError if a point cannot run here, or if
- * `--seconds`, `--repeat` or `--seed` is given for an experiment without a sweep.
+ * an option of a sweep is given for an experiment without a sweep.
  */
 async function planOf(
   { name, sweep = [] }: PaperExperiment,
   options: PaperOptions,
 ): Promise<Sweep> {
-  const { quick, seconds, repeat, seed, command = ['bench', name] } = options;
-  const [given] = Object.entries({ seconds, repeat, seed }).filter(
+  const { quick, seconds, repeat, seed, warmUpMs, command = ['bench', name] } = options;
+  const [given] = Object.entries({ seconds, repeat, seed, warmUpMs }).filter(
     ([, value]) => value !== undefined,
   );
   if (sweep.length === 0 && given !== undefined) {
-    const [flag, value] = given;
+    const [flag, value] = [flagOf(given[0]), given[1]];
     throw new UsageError(
-      `--${flag} applies to a sweep, and ${name} has none: --${flag}=${value}; omit it`,
+      `${flag} applies to a sweep, and ${name} has none: ${flag}=${value}; omit it`,
     );
   }
-  const points = await pointsOf(sweep);
+  const warmUp = warmUpMs === undefined ? {} : { warmUpMs };
+  const points = await pointsOf(
+    sweep.map((one) => ({ ...one, knobs: { ...one.knobs, ...warmUp } })),
+  );
   const defaults = quick ? QUICK_TRIALS : trialsWithinBudget(points.length);
   return {
     command,
@@ -120,6 +126,8 @@ async function planOf(
     seconds: seconds ?? defaults.seconds,
     repeats: repeat ?? defaults.repeats,
     seed,
+    // The default warm-up of a few points would use up `SWEEP_SECONDS`.
+    hasShortWarmUp: true,
   };
 }
 

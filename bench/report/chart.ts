@@ -69,7 +69,7 @@ export interface Axis {
 export interface Curve {
   readonly name: string;
   /** By default, a curve is a solid line with a dot at each point. These styles have no dots. */
-  readonly style?: 'solid' | 'dashed' | 'steps';
+  readonly style?: 'solid' | 'dashed' | 'steps' | 'thin' | 'thick';
   readonly points: readonly CurvePoint[];
   /** The results of the individual repeats, which are drawn as faint dots. */
   readonly repeats?: readonly CurvePoint[];
@@ -86,6 +86,8 @@ export interface CurvePoint {
   readonly title?: string;
   /** True if the point did not reach its target rate. It is drawn as a cross instead of a dot. */
   readonly isBehind?: boolean;
+  /** True if the rate was still rising at the limit of the warm-up. A ring is drawn around the point. */
+  readonly isRising?: boolean;
 }
 
 /** The size of the palette. */
@@ -99,11 +101,12 @@ export function metricPanels(run: MeasuredPoints, x: Knob | string, y: string): 
   const isByMetric = typeof x === 'string';
   const along = isByMetric ? mainKnob(run) : x;
   const xName = isByMetric ? x : x.name;
-  const curvePoint = ({ point, metrics, isBehind }: MeasuredPoint): CurvePoint[] => {
+  const curvePoint = ({ point, metrics, isBehind, isRising }: MeasuredPoint): CurvePoint[] => {
     const at = isByMetric ? metrics[xName]?.median : knobValue(point, xName);
     if (at === undefined || !(y in metrics)) return [];
     const { median, min, max } = metrics[y];
-    const plain = { x: at, y: median, min, max, ...(isBehind && { isBehind }) };
+    const marks = { ...(isBehind && { isBehind }), ...(isRising && { isRising }) };
+    const plain = { x: at, y: median, min, max, ...marks };
     if (!isByMetric || along === undefined) return [plain];
     const title = describeKnobs(point, [along]);
     // A target needs no label, because it equals the rate on the axis unless the point fell behind.

@@ -14,6 +14,7 @@ import {
   mergeNotes,
 } from '../sweep/measured-run.ts';
 import { fixedValues, knobValue, targetRates } from '../sweep/trial.ts';
+import { warmUpWarnings } from '../sweep/warm-up-text.ts';
 import type { PaperResults } from './paper-section.ts';
 import { describePauses, outagesOf } from './timeline-section.ts';
 import {
@@ -184,7 +185,7 @@ export function warningsOf({ file, points }: MeasuredRun, paper?: PaperResults):
   const failed = trials.length - done.length;
   if (failed > 0) warnings.push(`${failed} of ${planned} trials failed and are omitted.`);
   const rates = targetRates(file.points);
-  warnings.push(...missedRates(points, rates));
+  warnings.push(...missedRates(points, rates), ...warmUpWarnings(points));
   const sparse = points.filter(({ metrics }) => !('latency_p99_us' in metrics)).length;
   if (rates.length > 1 && sparse > 0) {
     warnings.push(

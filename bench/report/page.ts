@@ -32,6 +32,7 @@ declare const window: Element;
 const LOG_RATIO_MIN = 16;
 /** The horizontal space for the label of a tick, in pixels. */
 const TICK_WIDTH = 110;
+const LINE_WIDTHS = { solid: 2, dashed: 2, steps: 2, thin: 1, thick: 3.5 };
 /** The powers of ten at which a logarithmic scale may have ticks. */
 const POWERS = Array.from({ length: 19 }, (_, index) => Number(`1e${index - 6}`));
 
@@ -103,11 +104,13 @@ function curveMarks({ name, style, points, repeats = [] }: Curve, x: Axis): Plot
   const behind = points.filter(({ isBehind }) => isBehind);
   const others = points.filter(({ isBehind }) => !isBehind);
   const cross = { symbol: 'times', r: 6, strokeWidth: 2, ariaDescription: 'fell behind' };
+  const rising = points.filter(({ isRising }) => isRising);
+  const ring = { r: 8, stroke: 'var(--alert)', ariaDescription: 'still rising' };
   return [
     Plot.dot(repeats, { ...position, fill: colour, r: 2, opacity: 0.3 }),
     Plot.ruleX(points, { x: 'x', y1: 'min', y2: 'max', stroke: colour, filter: 'max' }),
     Plot.line(points, {
-      ...{ ...position, stroke: colour, strokeWidth: 2 },
+      ...{ ...position, stroke: colour, strokeWidth: LINE_WIDTHS[style ?? 'solid'] },
       curve: style === 'steps' ? 'step-before' : 'linear',
       strokeDasharray: style === 'dashed' ? '6 5' : 'none',
       // Words have no order, so the line only shows which points belong together.
@@ -115,6 +118,7 @@ function curveMarks({ name, style, points, repeats = [] }: Curve, x: Axis): Plot
     }),
     style === undefined ? Plot.dot(others, { ...position, fill: colour }) : null,
     behind.length > 0 ? Plot.dot(behind, { ...position, ...cross, stroke: colour }) : null,
+    rising.length > 0 ? Plot.dot(rising, { ...position, ...ring }) : null,
   ];
 }
 
@@ -169,9 +173,11 @@ function tooltipOf({ x, y }: Panel, row: CurvePoint & { readonly name: string })
     `${y.label}: ${show(y, row.y)}`,
     spread,
   ];
-  return [name, title, row.isBehind && 'fell behind its target', ...values]
-    .filter(Boolean)
-    .join('\n');
+  const marks = [
+    row.isBehind && 'fell behind its target',
+    row.isRising && 'still rising after the warm-up',
+  ];
+  return [name, title, ...marks, ...values].filter(Boolean).join('\n');
 }
 
 /** A click on the head of a column sorts the table of points by that column. */

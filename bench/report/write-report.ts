@@ -12,13 +12,17 @@ import { type MeasuredRun, metricNames, summarizeRun } from '../sweep/measured-r
 import { csv, type ResultsFolder, TARGET_COLUMN } from '../sweep/results-folder.ts';
 import type { RunFile } from '../sweep/run-file.ts';
 import { fixedValues, knobValue } from '../sweep/trial.ts';
+import { summarizeWarmUp } from '../sweep/warm-up-text.ts';
 import type { Chart, Section } from './chart.ts';
 import { describeRun, factsOf, headlineOf, notesOf, titleOf, warningsOf } from './header.ts';
 import { type ExperimentResults, type PaperResults, paperSection } from './paper-section.ts';
 import { rateSection } from './rate-section.ts';
 import { knobSection, loadSection, percentileSection } from './sweep-sections.ts';
 import { timelineSection } from './timeline-section.ts';
+import { warmUpSection } from './warm-up-section.ts';
 import { capitalize, describeMetric, showExactly, showKnob, wordsOf } from './words.ts';
+
+const RING_CAPTION = 'A ring marks a point whose rate was still rising after the warm-up.';
 
 /** Writes the report into the folder that has the run's histograms. */
 export async function writeReport(
@@ -32,6 +36,7 @@ export async function writeReport(
     ...[timelineSection, rateSection, loadSection, knobSection, percentileSection].map((build) =>
       build(run, folder.path),
     ),
+    warmUpSection(run),
   ].filter(({ charts }) => charts.some(({ panels }) => panels.length > 0));
   const bundle = await readFile(new URL('./page.js', import.meta.url), 'utf8');
   // Escape `<`, so that no value can close the script element.
@@ -137,8 +142,10 @@ function chartHtml({ panels, findings = [], caption }: Chart): Html {
     return html`<div class="panel">${heading && html`<h3>${heading}</h3>`}<small>${note}</small>
 <div class="plot" role="img" aria-label="${label}"></div><small class="across">${x.label}</small></div>`;
   });
+  const points = panels.flatMap(({ curves }) => curves.flatMap((curve) => curve.points));
+  const ring = points.some(({ isRising }) => isRising) && ` ${RING_CAPTION}`;
   return html`<figure class="chart" hidden><div class="panels">${elements}</div>
-<figcaption>${findings.map((text) => html`<p>${text}</p>`)}<small>${caption}</small></figcaption>
+<figcaption>${findings.map((text) => html`<p>${text}</p>`)}<small>${caption}${ring}</small></figcaption>
 </figure>`;
 }
 
@@ -161,9 +168,11 @@ function pointsTable(run: MeasuredRun): Html {
   if (run.points.length === 0) return html`<p>No trial finished, so there are no results.</p>`;
   const knobs = run.varying.map(({ name }) => name);
   const names = metricNames(run);
-  const rows = run.points.map(({ point, trials, metrics }) => [
+  const warmUps = run.points.map(summarizeWarmUp);
+  const rows = run.points.map(({ point, trials, metrics }, i) => [
     knobs.map((name) => cell(showKnob(name, knobValue(point, name)), '', knobValue(point, name))),
     cell(trials.length, '', trials.length),
+    cell(warmUps[i]?.duration ?? '–', warmUps[i]?.mark, warmUps[i]?.ms),
     names.map((name) => {
       if (!(name in metrics)) return cell('–');
       const { median, min, max } = metrics[name];
@@ -175,7 +184,7 @@ function pointsTable(run: MeasuredRun): Html {
   const labels = names.map(
     (name) => describeMetric(name) + (name.endsWith('_percent') ? ', %' : ''),
   );
-  const heads = [...knobs.map(wordsOf), 'repeats', ...labels];
+  const heads = [...knobs.map(wordsOf), 'repeats', 'warm-up', ...labels];
   const buttons = heads.map((head) => html`<button type="button">${capitalize(head)}</button>`);
   const caption =
     run.file.repeats === 1

@@ -29,6 +29,8 @@ export interface MeasuredPoint {
   readonly metrics: Readonly<Record<string, ReturnType<typeof spreadOf>>>;
   /** True if the point has a target rate, and its median rate did not reach it. */
   readonly isBehind?: boolean;
+  /** True if the rate of a trial was still rising at the limit of its warm-up. */
+  readonly isRising?: boolean;
 }
 
 export interface Knob {
@@ -58,7 +60,8 @@ export function measurePoints(file: RunFile): MeasuredPoint[] {
     );
     const isBehind =
       rate !== undefined && rates.length > 0 && spreadOf(rates).median < REACHED_SHARE * rate;
-    return { point, trials, metrics, isBehind };
+    const isRising = trials.some(({ warmUp }) => warmUp?.isRising);
+    return { point, trials, metrics, isBehind, isRising };
   });
 }
 

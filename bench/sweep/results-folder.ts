@@ -99,10 +99,12 @@ function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): str
     ...metrics,
     TARGET_COLUMN,
     'other_load',
+    'is_still_rising',
+    'warmed_up_ms',
   ];
   return csv([
     heads,
-    ...trials.map(({ point, repeat, figures, otherLoad }) => [
+    ...trials.map(({ point, repeat, figures, otherLoad, warmUp }) => [
       points[point].workload,
       ...knobs.map((name) => points[point].knobs[name]),
       point,
@@ -110,6 +112,8 @@ function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): str
       ...metrics.map((name) => figures[name]),
       points[point].rate,
       otherLoad,
+      warmUp?.rule === 'steady' ? Number(warmUp.isRising) : undefined,
+      warmUp?.ms,
     ]),
   ]);
 }

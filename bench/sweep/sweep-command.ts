@@ -15,6 +15,7 @@ import {
   wordOption,
 } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
+import { hasOwnWarmUpKnob, type KnobRange, WARM_UP_KNOB } from '../workloads/knobs.ts';
 import type { KnobDefinition, Workload } from '../workloads/workloads.ts';
 import { combineKnobs } from './combine-knobs.ts';
 import { loadWorkloads, moduleUrlOf } from './load-workloads.ts';
@@ -165,6 +166,7 @@ function workloadCommand(
       points,
       seconds: flags.seconds ?? defaults.seconds,
       repeats: flags.repeat ?? defaults.repeats,
+      hasShortWarmUp: flags.quick,
       loadingMs: workload.loadingMs,
       seed,
       folder,
@@ -183,7 +185,9 @@ export async function selectPoints(
   const listsOf = (names: string[]) => Object.fromEntries(names.map((name) => [name, flags[name]]));
   const knobs = workload.knobs.map(({ name }) => name);
   const explicit = listsOf(
-    [...knobs, 'rate'].filter((name) => command.getOptionValueSource(name) === 'cli'),
+    [...knobs, WARM_UP_KNOB.name, 'rate'].filter(
+      (name) => command.getOptionValueSource(name) === 'cli',
+    ),
   );
   const given = workload.applyProperties && (await readProperties(command.opts()));
   const applied = given && workload.applyProperties?.(given, explicit);
@@ -205,7 +209,12 @@ function paperCommand(name: string, args: readonly string[], onExit: OnExit): Co
       `${name}: runs an experiment from a paper and shows the paper's results for comparison`,
     )
     .usage(`${name} [options]`)
-    .argument('<experiment>', 'the experiment of a paper');
+    .argument('<experiment>', 'the experiment of a paper')
+    .option(
+      '--warm-up-ms <n>',
+      `${WARM_UP_KNOB.description} [${rangeOf(WARM_UP_KNOB)}] (default: short)`,
+      integerOption('--warm-up-ms', WARM_UP_KNOB.values),
+    );
   return addCommonOptions(command).action(async (_name: string, flags: CommonFlags) => {
     const { runPaper } = await import('../papers/run-paper.ts');
     onExit(await runPaper(name, { ...flags, command: ['bench', ...args] }));
@@ -236,20 +245,22 @@ function addCommonOptions(command: Command): Command {
 
 /** Adds an option for each knob, which accepts a list: `--clients 1,2,4`, `--entry-bytes 64,4KiB`. */
 function addKnobs(command: Command, knobs: readonly KnobDefinition[]): void {
-  for (const knob of knobs) {
-    const option = new Option(
-      `${flagOf(knob.name)} <list>`,
-      `${knob.description} [${rangeOf(knob)}]`,
-    );
-    option
-      .argParser((text) => parseKnob(knob, text))
-      .default([knob.defaultValue], show(knob, knob.defaultValue));
-    command.addOption(option);
-  }
+  for (const knob of knobs)
+    command.addOption(optionOf(knob).default([knob.defaultValue], show(knob, knob.defaultValue)));
+  if (hasOwnWarmUpKnob(knobs)) return;
+  const usual = ' (default: until the rate stops rising, unless the workload sets its own warm-up)';
+  command.addOption(optionOf(WARM_UP_KNOB, usual));
+}
+
+function optionOf(knob: KnobRange, remark = ''): Option {
+  const description = `${knob.description} [${rangeOf(knob)}]${remark}`;
+  return new Option(`${flagOf(knob.name)} <list>`, description).argParser((text) =>
+    parseKnob(knob, text),
+  );
 }
 
 /** Parses a list of values. Throws a UsageError that states the allowed values. */
-export function parseKnob(knob: KnobDefinition, text: string): readonly KnobValue[] {
+export function parseKnob(knob: KnobRange, text: string): readonly KnobValue[] {
   const flag = flagOf(knob.name);
   return parseList(flag, text, parserOf(knob, flag));
 }
@@ -264,19 +275,19 @@ function parseList<T>(flag: string, text: string, parse: (text: string) => T): T
   return [...new Set(values)];
 }
 
-function parserOf(knob: KnobDefinition, flag: string): (text: string) => KnobValue {
+function parserOf(knob: KnobRange, flag: string): (text: string) => KnobValue {
   const { values, isBytes, isFraction } = knob;
   if (!('min' in values)) return wordOption(flag, values);
   if (isBytes) return bytesOption(flag, values);
   return isFraction ? numberOption(flag, values) : integerOption(flag, values);
 }
 
-function rangeOf(knob: KnobDefinition): string {
+function rangeOf(knob: KnobRange): string {
   const { values } = knob;
   if (!('min' in values)) return values.join(' or ');
   return `from ${show(knob, values.min)} to ${show(knob, values.max)}`;
 }
 
-function show({ isBytes }: KnobDefinition, value: KnobValue): string {
+function show({ isBytes }: KnobRange, value: KnobValue): string {
   return isBytes && typeof value === 'number' ? showBytes(value) : String(value);
 }

@@ -12,6 +12,7 @@ import { measurePoints, mergeNotes } from './measured-run.ts';
 import { namesOf } from './results-folder.ts';
 import type { RunFile } from './run-file.ts';
 import { fixedValues, knobValue, targetRates, varyingKnobs } from './trial.ts';
+import { summarizeWarmUp, warmUpWarnings } from './warm-up-text.ts';
 
 /** Describes the machine, the size of the sweep, and the knobs and properties that all points share. */
 export function formatSweepPlan(run: RunFile, seed: number): string {
@@ -57,7 +58,7 @@ export function formatSweepResults(run: RunFile, width: number): string {
     const share = `more than ${percent(SHARE_MIN)} of the CPU`;
     lines.push(`Other processes used ${share} in ${busy} of ${count(trials.length, 'trial')}.`);
   }
-  lines.push(...mergeNotes(trials));
+  lines.push(...warmUpWarnings(measurePoints(run)), ...mergeNotes(trials));
   return lines.join('\n').trimEnd();
 }
 
@@ -80,8 +81,7 @@ function sweepTable(run: RunFile, width: number): string {
     ...run.points.map((point) => `${knobValue(point, name) ?? ''}`),
   ]);
   const measured = measurePoints(run);
-  const tables: Column[][] = [knobs];
-  for (const name of namesOf(run.trials.map(({ figures }) => figures))) {
+  const columns = namesOf(run.trials.map(({ figures }) => figures)).map((name): Column => {
     const cells = measured.map(({ metrics, trials }) => {
       if (!(name in metrics)) return '-';
       const { median, min, max } = metrics[name];
@@ -91,7 +91,14 @@ function sweepTable(run: RunFile, width: number): string {
       const basis = length < trials.length ? ` in ${length} of ${trials.length} trials` : '';
       return showMetric(median, name) + range + basis;
     });
-    const column = [metricName(name), ...cells];
+    return [metricName(name), ...cells];
+  });
+  const warmUps = measured.map(summarizeWarmUp);
+  const cells = warmUps.map((one) => [one?.duration ?? '-', one?.mark].filter(Boolean).join(', '));
+  // The first metric is the rate, which the mark of the warm-up qualifies.
+  if (warmUps.some(Boolean)) columns.splice(1, 0, ['warm-up', ...cells]);
+  const tables: Column[][] = [knobs];
+  for (const column of columns) {
     const last = tables[tables.length - 1];
     const isTooWide = tableOf([...last, column])
       .split('\n')

@@ -16,7 +16,12 @@ import type { ResultsFolder } from './results-folder.ts';
 import { RUN_FORMAT, type RunFile, type RunTrial } from './run-file.ts';
 import { formatSweepPlan, formatSweepResults, withItemProgress } from './sweep-output.ts';
 import { labelOf, type Point, targetRates, varyingKnobs } from './trial.ts';
-import { orderTrials, type PlannedTrial, runTrial, type TrialOutcome } from './trial-runner.ts';
+import {
+  orderTrials,
+  type PlannedTrial,
+  runTrialWithinSpace,
+  type TrialOutcome,
+} from './trial-runner.ts';
 
 const EXIT_FAILED = 1;
 /** The exit code that shells use for SIGINT. */
@@ -28,6 +33,8 @@ const SEED_END = 2 ** 32;
 const DEFAULT_COLUMNS = 120;
 
 export interface Sweep extends Pick<RunFile, 'command' | 'seconds' | 'repeats' | 'points'> {
+  /** See `Trial.hasShortWarmUp`. */
+  readonly hasShortWarmUp?: boolean | undefined;
   /** See `Workload.loadingMs`. */
   readonly loadingMs?: ((point: Point) => number) | undefined;
   /** The folder for all results. Without it, the results are only printed. */
@@ -78,10 +85,11 @@ export async function runSweep(
         point: points[item.point],
         repeat: item.repeat,
         seconds,
+        hasShortWarmUp: sweep.hasShortWarmUp,
         ...(rate && { rate }),
       };
       const loadingMs = sweep.loadingMs?.(trial.point);
-      const outcome = await runTrial(trial, { stop, workloads, deadlineMs, loadingMs });
+      const outcome = await runTrialWithinSpace(trial, { stop, workloads, deadlineMs, loadingMs });
       if (outcome === 'interrupted') break;
       if ('failure' in outcome) {
         exitCode = EXIT_FAILED;

@@ -5,6 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import { type Failure, failureOf } from '../workloads/module-calls.ts';
 import { loadWorkloads } from './load-workloads.ts';
 import type { WatchdogData } from './orphan-worker.ts';
 import type { Trial, TrialResult } from './trial.ts';
@@ -21,9 +22,7 @@ export interface TrialRequest {
 }
 
 /** `cpuMs` is the CPU time of the trial's process, including its threads and its child processes. */
-export type TrialReply =
-  | { readonly result: TrialResult; readonly cpuMs: number }
-  | { readonly error: string };
+export type TrialReply = { readonly result: TrialResult; readonly cpuMs: number } | Failure;
 
 const ORPHAN_WORKER = new URL(`./orphan-worker${extname(import.meta.url)}`, import.meta.url);
 const STAT = '/proc/self/stat';
@@ -66,7 +65,7 @@ async function measure({ trial, workloads, warmUpMs }: TrialRequest): Promise<Tr
     const { user, system } = process.cpuUsage();
     return { result, cpuMs: (user + system) / 1000 + childrenCpuMs() };
   } catch (error) {
-    return { error: describe(error) };
+    return { ...failureOf(Object(error)), error: describe(error) };
   }
 }
 

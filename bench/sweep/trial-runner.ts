@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Random } from '../../actors/simulation/random.ts';
 import { OtherLoad } from '../run/other-load.ts';
+import { STEADY } from '../workloads/warm-up-rule.ts';
 import { ScratchFolders } from './scratch-folders.ts';
 import type { Trial, TrialResult } from './trial.ts';
 import type { TrialReply, TrialRequest } from './trial-process.ts';
@@ -30,12 +31,13 @@ const KILL_MS_MAX = 200;
 const POLL_MS = 10;
 /** The number of trailing characters of standard error that are retained to explain a crash. */
 const ERROR_TEXT_MAX = 8192;
+const OUT_OF_SPACE = /^(ERR_LOG_FULL|ERR_DISK_FULL|ERR_WORKER_OUT_OF_MEMORY|ENOSPC|SQLITE_FULL)$/;
 
 /** `otherLoad` is the fraction of the machine's CPU time that other processes used. */
 export type TrialOutcome =
   | { readonly result: TrialResult; readonly otherLoad: number }
   /** `failure` completes a sentence that starts with "The trial". */
-  | { readonly failure: string; readonly otherLoad: number }
+  | { readonly failure: string; readonly code?: string | undefined; readonly otherLoad: number }
   | 'interrupted';
 
 export interface TrialOptions {
@@ -43,7 +45,7 @@ export interface TrialOptions {
   readonly stop: AbortSignal;
   /** The module that exports the workloads. Defaults to the built-in workloads. */
   readonly workloads?: URL | undefined;
-  /** How long the trial may run before it is killed. Defaults to two minutes plus ten times its duration. */
+  /** How long the trial may run before it is killed. See `deadlineOf` for the default. */
   readonly deadlineMs?: number | undefined;
   /** Extends the default deadline. */
   readonly loadingMs?: number | undefined;
@@ -53,9 +55,7 @@ export interface TrialOptions {
 
 /** Runs a trial. Resolves after its process has exited, and its children have exited or been killed. */
 export async function runTrial(trial: Trial, options: TrialOptions): Promise<TrialOutcome> {
-  const { stop, loadingMs = 0 } = options;
-  const { deadlineMs = PREPARATION_MS_MAX + loadingMs + SLOWDOWN_MAX * trial.seconds * 1000 } =
-    options;
+  const { stop, deadlineMs = deadlineOf(trial, options) } = options;
   if (stop.aborted) return 'interrupted';
   using scratch = new ScratchFolders();
   const others = new OtherLoad();
@@ -100,8 +100,33 @@ export async function runTrial(trial: Trial, options: TrialOptions): Promise<Tri
   if (hasTimedOut)
     return { failure: `timed out after ${deadlineMs / 1000} s and was killed`, otherLoad };
   if (reply === undefined) return { failure: `${exitReason}${lastError(errorText())}`, otherLoad };
-  if ('error' in reply) return { failure: `failed: ${reply.error}`, otherLoad };
+  if ('error' in reply) return { failure: `failed: ${reply.error}`, code: reply.code, otherLoad };
   return { result: reply.result, otherLoad };
+}
+
+function deadlineOf({ point, seconds }: Trial, { loadingMs = 0, warmUpMs }: TrialOptions): number {
+  const loadsMs = seconds * 1000 + (Number(warmUpMs ?? point.knobs.warmUpMs) || 0);
+  return PREPARATION_MS_MAX + loadingMs + STEADY.msMax + SLOWDOWN_MAX * loadsMs;
+}
+
+/**
+ * Like `runTrial`. A load that keeps adding data can run out of space because of the default warm-up. Its
+ * trial then runs again with the short warm-up.
+ */
+export async function runTrialWithinSpace(
+  trial: Trial,
+  options: TrialOptions,
+): Promise<TrialOutcome> {
+  const first = await runTrial(trial, options);
+  if (first === 'interrupted' || 'result' in first || !OUT_OF_SPACE.test(first.code ?? ''))
+    return first;
+  if (trial.hasShortWarmUp || trial.point.knobs.warmUpMs) return first;
+  const second = await runTrial({ ...trial, hasShortWarmUp: true }, options);
+  if (second === 'interrupted' || 'failure' in second) return second;
+  // If the workload sets its own warm-up, the second trial succeeded by chance.
+  if (second.result.warmUp?.rule !== 'short') return first;
+  const note = `A trial failed with ${first.code} and ran again with the short warm-up.`;
+  return { ...second, result: { ...second.result, notes: [...second.result.notes, note] } };
 }
 
 /** Resolves to a description of how the process exited. Never rejects. */

@@ -36,6 +36,30 @@ export interface Trial {
    * The target operations per second of all clients together. If undefined, the clients run at full speed.
    */
   readonly rate?: number;
+  /** If true, the default rule of the warm-up is `short` instead of `steady`. */
+  readonly hasShortWarmUp?: boolean | undefined;
+}
+
+/**
+ * When a warm-up ends: after a number of milliseconds, when its rate has stopped rising (`steady`), or after
+ * a number of operations (`short`).
+ */
+export type WarmUpRule = number | 'steady' | 'short';
+
+export interface WarmUp {
+  readonly rule: WarmUpRule;
+  /** How long the warm-up took. */
+  readonly ms: number;
+  /** True if the rule `steady` reached its limit before the rate had stopped rising. */
+  readonly isRising: boolean;
+  readonly rates: readonly RateSample[];
+}
+
+/** The rate of the measured clients in one interval of a warm-up. */
+export interface RateSample {
+  /** The end of the interval, measured from the start of the warm-up. */
+  readonly ms: number;
+  readonly perSecond: number;
 }
 
 /** One interval of a trial that kills or replaces threads. */
@@ -62,6 +86,8 @@ export interface TrialResult {
   /** The number of operations that completed in each tenth of a second. */
   readonly tenths: readonly number[];
   readonly timeline?: readonly TimelineRow[];
+  /** Absent from failed trials, and from the files of version 0.2.0 and earlier. */
+  readonly warmUp?: WarmUp;
   /** Sentences for the reader, for example that the target rate was not reached. */
   readonly notes: readonly string[];
 }

@@ -10,7 +10,7 @@ import { processMs } from '../harness/service-gaps.ts';
 import { type Counts, difference, statsOf } from './evidence.ts';
 import { isBlocking, paceOf, type RateShare, runLoad, ThreadTime } from './load.ts';
 import { LoadRecord, type RecordPlan, watchFailures } from './load-record.ts';
-import { explain, Resources } from './module-calls.ts';
+import { explain, type Failure, failureOf, Resources } from './module-calls.ts';
 import type { TrialPlan } from './trial-plan.ts';
 
 export interface OpenRequest extends Pick<TrialPlan, 'url' | 'knobs'> {
@@ -33,13 +33,19 @@ export interface LoadRequest {
   /** The client's share of the target rate. If absent, the client runs at full speed. */
   readonly share?: RateShare | undefined;
   readonly calls?: number | undefined;
+  /** For a warm-up: the number of equal parts of the load for which the answer has a rate. */
+  readonly samples?: number;
+  /** If true, the work of `ClientContext.untimed` counts towards `ms`. The rates still exclude it. */
+  readonly includesUntimed?: boolean;
 }
 
 export type LoadAnswer = Awaited<ReturnType<typeof load>>;
 export type ClientRequest = { open: OpenRequest } | { load: LoadRequest } | { close: true };
-export type ClientReply = { readonly answer: LoadAnswer | undefined } | { readonly error: string };
+export type ClientReply = { readonly answer: LoadAnswer | undefined } | Failure;
 
 const time = new ThreadTime();
+/** A clock that untimed work does not stop. */
+const realTime = new ThreadTime();
 const resources = new Resources();
 let url = import.meta.url;
 let client: Client;
@@ -49,8 +55,7 @@ let record: LoadRecord;
 if (process.argv[2] === 'client') {
   const reply = (one: ClientReply) =>
     parentPort ? parentPort.postMessage(one) : process.send?.(one);
-  const fail = (step: string) => (error: unknown) =>
-    reply({ error: explain(step, error, url).message });
+  const fail = (step: string) => (error: unknown) => reply(failureOf(explain(step, error, url)));
   process.on('uncaughtException', fail('a background task'));
   process.once('disconnect', () => process.exit());
   (parentPort ?? process).on('message', (request: ClientRequest) => {
@@ -95,21 +100,28 @@ function checkClient(opened: Client | undefined): Client {
   throw new Error(`operationsPerCall must be a positive integer: operationsPerCall=${count}`);
 }
 
-async function load({ ms, window, share, calls, ...request }: LoadRequest) {
+async function load({ ms, window, share, calls, samples, ...request }: LoadRequest) {
   const { counts = {}, tango } = client;
   for (const name of Object.keys(counts)) counts[name] = 0;
   watchFailures(counts, record, window > 1);
   const before = statsOf(tango);
+  const clock = request.includesUntimed ? realTime : time;
   // Convert the request's times from the machine's clock to this thread's clock.
-  const offsetMs = processMs() - time.now();
-  const startMs = request.startMs === undefined ? time.now() : request.startMs - offsetMs;
+  const offsetMs = processMs() - clock.now();
+  const startMs = request.startMs === undefined ? clock.now() : request.startMs - offsetMs;
   const beginMs = request.beginMs === undefined ? startMs : request.beginMs - offsetMs;
   const pace = share && paceOf(share, beginMs, client.operationsPerCall);
-  record.begin(startMs);
-  await time.wait(startMs, false);
-  await runLoad(client, { endMs: startMs + ms, window, pace, calls }, record, time);
+  const untimedBeforeMs = time.untimedMs;
+  record.begin(startMs, samples && ms / samples);
+  await clock.wait(startMs, false);
+  await runLoad(client, { endMs: startMs + ms, window, pace, calls }, record, clock);
+  const elapsedMs = clock.now() - startMs;
+  // A paced load ends early, after its last scheduled call.
+  const loadMs = Math.max(ms, elapsedMs);
+  const timedShare = clock === time ? 1 : 1 - (time.untimedMs - untimedBeforeMs) / loadMs;
   return {
-    elapsedMs: time.now() - startMs,
+    elapsedMs,
+    rates: samples ? record.rates(samples, loadMs).map((rate) => rate / timedShare) : [],
     counts: counts as Counts,
     stats: difference(statsOf(tango), before),
     isBlocking: isBlocking(client, window),

@@ -9,6 +9,8 @@ export type Durability = StandardKnobs['durability'];
 export type KnobDefinition = Knob &
   Required<Pick<Knob, 'description' | 'values'>> & { name: string };
 
+export type KnobRange = Omit<KnobDefinition, 'defaultValue'>;
+
 const MIB = 2 ** 20;
 
 export function range(description: string, defaultValue: number, min: number, max: number) {
@@ -49,6 +51,20 @@ export const distribution = choice(
   ['uniform', 'zipf', 'strings'],
 );
 
+/**
+ * The knob behind `--warm-up-ms`, unless the workload has its own knob of this name. It has no default, so a
+ * point has it only if the flag is given.
+ */
+export const WARM_UP_KNOB = {
+  name: 'warmUpMs',
+  description: 'fixed duration of the warm-up; 0: none',
+  values: { min: 0, max: 60_000 },
+} satisfies KnobRange;
+
+export function hasOwnWarmUpKnob(knobs: readonly KnobDefinition[]): boolean {
+  return knobs.some(({ name }) => name === WARM_UP_KNOB.name);
+}
+
 /** Expands the short forms of a definition's knobs, and adds the standard knobs. */
 export function knobsOf({ knobs, standardKnobs = true }: WorkloadDefinition): KnobDefinition[] {
   const specs: KnobSpecs = { ...(standardKnobs ? STANDARD : {}), ...knobs };
@@ -62,7 +78,7 @@ export function knobsOf({ knobs, standardKnobs = true }: WorkloadDefinition): Kn
 }
 
 /** Throws a UsageError for the first knob that is unknown or out of range. */
-export function checkKnobs(point: Point, definitions: readonly KnobDefinition[]): void {
+export function checkKnobs(point: Point, definitions: readonly KnobRange[]): void {
   for (const definition of definitions) checkValue(definition, point.knobs[definition.name]);
   for (const name of Object.keys(point.knobs)) {
     if (definitions.some((definition) => definition.name === name)) continue;
@@ -70,7 +86,7 @@ export function checkKnobs(point: Point, definitions: readonly KnobDefinition[])
   }
 }
 
-export function checkValue({ name, values, isFraction }: KnobDefinition, value?: KnobValue): void {
+export function checkValue({ name, values, isFraction }: KnobRange, value?: KnobValue): void {
   if ('min' in values) {
     const { min, max } = values;
     const isNumber = typeof value === 'number' && (isFraction || Number.isInteger(value));

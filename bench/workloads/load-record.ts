@@ -27,6 +27,8 @@ const LOW_BITS = 21;
 const LOW_DIVISOR = 2 ** LOW_BITS;
 const INTEGER_LIMIT = 2 ** 31;
 const NANOSECONDS_PER_MS = 1e6;
+/** Every record has space for this many intervals of a warm-up. */
+export const SAMPLES_MAX = 100;
 
 export interface RecordPlan {
   /** The duration of the load. */
@@ -51,10 +53,12 @@ export class LoadRecord {
   readonly #backlog: Float64Array;
   readonly #calls: Float64Array;
   readonly #ended: Float64Array;
-  readonly #intervalMs: number;
+  /** The intervals of the plan's load. */
+  readonly #planned: { readonly intervals: number; readonly intervalMs: number };
   readonly #kinds: ReadonlyMap<unknown, KindRecord> | undefined;
   readonly #operations: Float64Array;
   #startMs = 0;
+  #intervalMs: number;
   /** Set if the call that is recorded next has failed. See `watchFailures`. */
   hasFailed = false;
 
@@ -63,7 +67,8 @@ export class LoadRecord {
     const intervals = Math.ceil(ms / intervalMs - 1e-6);
     const buckets = (3 + (kinds?.length ?? 0)) * BUCKETS;
     const operationsAt = buckets + 1 + (kinds?.length ?? 0);
-    const bytes = (operationsAt + 1 + intervals) * Float64Array.BYTES_PER_ELEMENT;
+    const bytes =
+      (operationsAt + 1 + Math.max(intervals, SAMPLES_MAX)) * Float64Array.BYTES_PER_ELEMENT;
     this.buffer = buffer ?? new SharedArrayBuffer(bytes);
     const counts = new Float64Array(this.buffer);
     const histogram = (i: number) => counts.subarray(i * BUCKETS, (i + 1) * BUCKETS);
@@ -75,6 +80,7 @@ export class LoadRecord {
     this.#calls = counts.subarray(buckets, operationsAt);
     this.#operations = counts.subarray(operationsAt, operationsAt + 1);
     this.#ended = counts.subarray(operationsAt + 1);
+    this.#planned = { intervals, intervalMs };
     this.#intervalMs = intervalMs;
   }
 
@@ -84,9 +90,10 @@ export class LoadRecord {
   }
 
   /** Clears the record. The load starts at `startMs` on the calling thread's clock. */
-  begin(startMs: number): void {
+  begin(startMs: number, intervalMs = this.#planned.intervalMs): void {
     new Float64Array(this.buffer).fill(0);
     this.#startMs = startMs;
+    this.#intervalMs = intervalMs;
     this.hasFailed = false;
   }
 
@@ -160,6 +167,16 @@ export class LoadRecord {
     }
   }
 
+  /** Returns the operations per second in the first intervals, the last of which extends to `elapsedMs`. */
+  rates(intervals: number, elapsedMs: number): number[] {
+    const earlier = this.#ended.subarray(0, intervals - 1);
+    const lastMs = elapsedMs - earlier.length * this.#intervalMs;
+    return [
+      ...Array.from(earlier, (operations) => (1000 * operations) / this.#intervalMs),
+      (1000 * (this.operations - sumOf(earlier))) / lastMs,
+    ];
+  }
+
   /** Adds this record to the totals of all clients. */
   addTo(totals: LoadTotals): void {
     addBuckets(this.#latency, totals.latency);
@@ -175,7 +192,7 @@ export class LoadRecord {
       addBuckets(this.#backlog, totals.kinds[name], sumOf(buckets) / (sumOf(this.#latency) || 1));
       totals.callsByKind[name] = (totals.callsByKind[name] ?? 0) + this.#calls[index];
     }
-    for (const [i, operations] of this.#ended.entries()) {
+    for (const [i, operations] of this.#ended.subarray(0, this.#planned.intervals).entries()) {
       totals.ended[i] = (totals.ended[i] ?? 0) + operations;
     }
   }

@@ -253,6 +253,11 @@ export class ThreadTime {
     this.#clock = clock;
   }
 
+  /** The total duration of `runUntimed` so far. */
+  get untimedMs(): number {
+    return this.#excludedMs;
+  }
+
   now(): number {
     return this.#clock() - this.#excludedMs;
   }

@@ -9,7 +9,22 @@ export function explain(step: string, error: unknown, url: string): Error {
   const frames = error.stack?.split('\n').filter((line) => /^\s+at /.test(line));
   const frame = frames?.find((line) => line.includes(url) || line.includes(path));
   const line = /:(\d+):\d+\)?$/.exec(frame ?? '')?.[1];
-  return new Error(`${step} failed: ${error.message}${line ? ` (${basename(path)}:${line})` : ''}`);
+  const place = line ? ` (${basename(path)}:${line})` : '';
+  return errorOf({ ...failureOf(error), error: `${step} failed: ${error.message}${place}` });
+}
+
+/** The message and the code of an error, as they are sent between threads and processes. */
+export interface Failure {
+  readonly error: string;
+  readonly code?: string;
+}
+
+export function failureOf({ message, code }: Error & { code?: unknown }): Failure {
+  return { error: message, ...(typeof code === 'string' && { code }) };
+}
+
+export function errorOf({ error, code }: Failure): Error {
+  return Object.assign(new Error(error), { code });
 }
 
 /** Resolves to the result of `run`, or rejects if that takes longer than `ms`. */

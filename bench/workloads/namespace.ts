@@ -11,9 +11,6 @@ import { type NodeTask, openNodes, READS } from './clients/node-client.ts';
 import { choice, range } from './knobs.ts';
 import { builtIn, checkAtLeast } from './workload.ts';
 
-/** A newly started JVM is slow, so the server needs a long warm-up. */
-const ZOOKEEPER_WARM_UP_MS = 5000;
-
 const OPERATIONS =
   'the call to make; multi: set two nodes; watch: set a node that a thread watches';
 
@@ -40,7 +37,6 @@ export const namespace = builtIn('node', {
   settings: ({ store, operation }) => ({
     ...storeSettings(store),
     otherThreads: Number(store === 'zookeeper') + Number(operation === 'watch'),
-    warmUpMs: store === 'zookeeper' ? ZOOKEEPER_WARM_UP_MS : undefined,
   }),
   async setUp(context): Promise<NodeTask> {
     const { operation, burst } = context.knobs;

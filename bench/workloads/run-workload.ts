@@ -12,11 +12,13 @@ import { TrialClient } from './trial-client.ts';
 import { TrialFolder } from './trial-log.ts';
 import type { TrialPlan } from './trial-plan.ts';
 import { resultOf } from './trial-result.ts';
+import { WarmUpRunner } from './warm-up.ts';
 
 /** The type that Linux reports for a memory file system. */
 const TMPFS_MAGIC = 0x0102_1994;
 const TMPFS_NOTE =
   'The temporary folder is in memory, so nothing is synced. Set TMPDIR to a folder on a disk.';
+const COLD_NOTE = 'This workload measures cold code, so it has no warm-up despite --warm-up-ms.';
 
 export async function runWorkload(
   definition: WorkloadDefinition,
@@ -62,7 +64,9 @@ export async function runWorkload(
     });
     return client;
   });
-  await group.warmUp();
+  await group.start();
+  const runner = new WarmUpRunner(group, plan, trial);
+  const warmUp = await runner.run();
   const shared = inThreads ? tango : undefined;
   const before = statsOf(shared);
   const measured = await group.measure((load) =>
@@ -95,12 +99,18 @@ export async function runWorkload(
     all.push(Object(findings));
   }
   await resources.close();
-  const isInMemory = plan.durability === 'disk' && statfsSync(tmpdir()).type === TMPFS_MAGIC;
-  all.push({ figures: group.figures, notes: isInMemory ? [TMPFS_NOTE] : [] });
+  all.push({ figures: { ...runner.figures, ...group.figures }, notes: notesOf(plan) });
   const result = resultOf(trial, totals, merge(all), intervalMs);
   // The rate counts only the successful operations.
   const rate = result.figures.rate_per_s * (counts.failed ? succeeded / measured.operations : 1);
-  return { ...result, figures: { ...result.figures, rate_per_s: rate } };
+  return { ...result, figures: { ...result.figures, rate_per_s: rate }, warmUp };
+}
+
+/** Returns a note for each knob that has no effect. */
+function notesOf({ durability, warmUpMs, knobs }: TrialPlan): string[] {
+  const isInMemory = durability === 'disk' && statfsSync(tmpdir()).type === TMPFS_MAGIC;
+  const staysCold = warmUpMs === 0 && knobs.warmUpMs > 0;
+  return [...(isInMemory ? [TMPFS_NOTE] : []), ...(staysCold ? [COLD_NOTE] : [])];
 }
 
 /** Adds a temporary directory if the log needs one. Processes share a file even if it is in memory. */

@@ -4,7 +4,7 @@ import { extname } from 'node:path';
 import { MessagePort, Worker } from 'node:worker_threads';
 import type * as messages from './client-worker.ts';
 import { LoadRecord } from './load-record.ts';
-import { inTime } from './module-calls.ts';
+import { errorOf, type Failure, failureOf, inTime } from './module-calls.ts';
 import type { TrialPlan } from './trial-plan.ts';
 
 const ENTRY = new URL(`./client-worker${extname(import.meta.url)}`, import.meta.url);
@@ -18,7 +18,7 @@ export class TrialClient implements AsyncDisposable {
   readonly #timeoutMs: number;
   #onReply = (_reply: messages.ClientReply): void => {};
   /** The first error. It also fails all later requests. */
-  #error: string | undefined;
+  #failure: Failure | undefined;
   #isKilled = false;
 
   constructor(plan: TrialPlan, ms: number) {
@@ -29,12 +29,14 @@ export class TrialClient implements AsyncDisposable {
         ? new Worker(ENTRY, { name: 'benchmark', argv: ['client'] })
         : fork(ENTRY, ['client'], { serialization: 'advanced' });
     const receive = (reply: messages.ClientReply): void => {
-      if ('error' in reply) this.#error ??= reply.error;
+      if ('error' in reply) this.#failure ??= reply;
       this.#onReply(reply);
     };
     const events: NodeJS.EventEmitter = this.#runner;
     events.on('message', receive);
-    events.on('error', ({ message }) => receive({ error: `a client failed: ${message}` }));
+    events.on('error', (error) =>
+      receive({ ...failureOf(error), error: `a client failed: ${error.message}` }),
+    );
     this.#exited = new Promise((resolve) => {
       events.once(this.#runner instanceof Worker ? 'exit' : 'close', (code, signal) => {
         receive({ error: `a client exited: ${signal ? `signal=${signal}` : `code=${code}`}` });
@@ -73,7 +75,7 @@ export class TrialClient implements AsyncDisposable {
 
   async #ask(request: messages.ClientRequest, ports: MessagePort[] = []) {
     const reply = await new Promise<messages.ClientReply>((resolve) => {
-      if (this.#error !== undefined) return resolve({ error: this.#error });
+      if (this.#failure !== undefined) return resolve(this.#failure);
       this.#onReply = resolve;
       try {
         if (this.#runner instanceof Worker) this.#runner.postMessage(request, ports);
@@ -84,7 +86,7 @@ export class TrialClient implements AsyncDisposable {
       }
     });
     if ('answer' in reply) return reply.answer;
-    if (!this.#isKilled) throw new Error(reply.error);
+    if (!this.#isKilled) throw errorOf(reply);
     return undefined;
   }
 }

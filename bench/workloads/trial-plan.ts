@@ -22,7 +22,7 @@ const SETTINGS = [
  * UsageError if the log cannot be opened as planned. `url` names the workload's module.
  */
 export function planOf(definition: WorkloadDefinition, point: Point, url: string) {
-  const knobs = point.knobs as KnobValues<{ entryBytes: number }>;
+  const knobs = point.knobs as KnobValues<{ entryBytes: number; warmUpMs: number }>;
   const { clients = 1, window = 1, clientsAs = 'threads', durability = 'memory', link } = knobs;
   const given = definition.settings?.(knobs as never);
   const unknown = Object.keys(given ?? {}).find((name) => !SETTINGS.includes(name));

@@ -4,7 +4,13 @@ import { UsageError } from '../../common/text/option-values.ts';
 import type { KnobSpecs, WorkloadDefinition } from '../define-workload.ts';
 import type { AppliedProperties, GivenProperties } from '../sweep/property-options.ts';
 import type { KnobLists, Point, Trial, TrialResult, Values } from '../sweep/trial.ts';
-import { checkKnobs, type KnobDefinition, knobsOf } from './knobs.ts';
+import {
+  checkKnobs,
+  hasOwnWarmUpKnob,
+  type KnobDefinition,
+  knobsOf,
+  WARM_UP_KNOB,
+} from './knobs.ts';
 import { explain } from './module-calls.ts';
 import { planOf, type TrialPlan } from './trial-plan.ts';
 
@@ -66,13 +72,14 @@ export function workloadOf(
   const knobs = knobsOf(definition);
   const check = (given: Point, rate?: number): TrialPlan => {
     const filled = withDefaults(given, knobs);
-    checkKnobs(filled, knobs);
+    const warmUpMs = hasOwnWarmUpKnob(knobs) ? undefined : filled.knobs.warmUpMs;
+    checkKnobs(filled, warmUpMs === undefined ? knobs : [...knobs, WARM_UP_KNOB]);
     // The definition's functions get the properties together with the knobs.
     const point = { ...filled, knobs: { ...filled.knobs, ...given.properties } };
     try {
       const reason = definition.check?.(point.knobs as never, rate);
       if (reason) throw new UsageError(reason);
-      return planOf(definition, point, url);
+      return withWarmUp(planOf(definition, point, url), warmUpMs as number | undefined);
     } catch (error) {
       throw error instanceof UsageError ? error : explain('check or settings', error, url);
     }
@@ -80,10 +87,14 @@ export function workloadOf(
   const run = async (trial: Trial, warmUpMs?: number): Promise<TrialResult> => {
     const plan = check(trial.point, trial.rate);
     const { runWorkload } = await import('./run-workload.ts');
-    const isReplaced = warmUpMs !== undefined && plan.warmUpMs !== 0;
-    return runWorkload(definition, isReplaced ? { ...plan, warmUpMs } : plan, trial);
+    return runWorkload(definition, withWarmUp(plan, warmUpMs), trial);
   };
   return { name, summary, knobs, check, run };
+}
+
+/** Replaces the duration of the warm-up, unless the workload measures cold code. */
+function withWarmUp(plan: TrialPlan, warmUpMs: number | undefined): TrialPlan {
+  return warmUpMs === undefined || plan.warmUpMs === 0 ? plan : { ...plan, warmUpMs };
 }
 
 /** Builds a built-in workload. Its clients load only the module `clients/<client>-client.ts`. */

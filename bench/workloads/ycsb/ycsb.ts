@@ -53,7 +53,7 @@ const workload = builtIn('ycsb', {
     clientsAs: ['threads', 'processes'],
     window: 1,
     durability: ['memory', 'disk', 'later'],
-    warmUpMs: range('duration of the warm-up; 0: 20,000 operations, or 3 s at most', 0, 0, 60_000),
+    warmUpMs: range('fixed duration of the warm-up; 0: until the rate stops rising', 0, 0, 60_000),
     ...LOG_KNOBS,
   },
   check(knobs) {
