@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { syntheticRun } from '../report/testing/synthetic-runs.ts';
 import type { RunFile, RunTrial } from '../sweep/run-file.ts';
 import { select } from '../sweep/testing/select.ts';
-import type { Point } from '../sweep/trial.ts';
+import type { Point, WarmUpRule } from '../sweep/trial.ts';
 import {
   type CompareOptions,
   commonPoints,
@@ -169,6 +169,35 @@ compare(
     assert.match(refusal, /no point in common: fieldlength is 100 in A and 50 in B$/);
   },
 );
+
+compare('compares runs with different warm-ups, and says so', async () => {
+  for (const workload of ['append', 'ycsb', 'own.mjs']) {
+    const runOf = (rule?: WarmUpRule, warmUpMs?: number[], isRising = false): RunFile => {
+      const knobs = { clients: [1], ...(warmUpMs && { warmUpMs }) };
+      const { file } = syntheticRun({ workload, knobs, repeats: 1 });
+      const recorded = rule !== undefined && { warmUp: { rule, ms: 1, isRising, rates: [] } };
+      return { ...file, trials: file.trials.map((trial) => ({ ...trial, ...recorded })) };
+    };
+    const textOf = async (a: RunFile, b: RunFile): Promise<string> => {
+      const { lines, refusal } = await compared(a, b);
+      assert.is(refusal, '');
+      return lines.join(' ');
+    };
+    const [steady, fixed, list] = [runOf('steady'), runOf(500, [500]), runOf(500, [500, 900])];
+    assert.match(
+      await textOf(steady, fixed),
+      /different warm-up rules .* stops rising\. B: 500 ms\./,
+    );
+    assert.match(await textOf(runOf(), steady), /different warm-up rules .* A: not recorded/);
+    assert.match(
+      await textOf(steady, runOf('steady', undefined, true)),
+      /of B, the rate was still rising/,
+    );
+    assert.not.match(await textOf(steady, steady), /rules|rising/);
+    assert.not.match(await textOf(runOf(undefined, [500]), fixed), /rules/);
+    assert.match(await textOf(list, list), /warm-up-ms=500 .* warm-up-ms=900/);
+  }
+});
 
 const REJECTED: Readonly<Record<string, readonly [b: unknown, why: RegExp]>> = {
   'an unsupported format': [{ ...B, format: 2 }, /unsupported format: expected 1, found 2$/],

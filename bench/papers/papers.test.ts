@@ -59,6 +59,10 @@ papers('rejects an unknown name, and trial options for an experiment without a s
     assert.match(await usageErrorOf(() => runPaper(name, {}, context)), `experiment="${name}"`);
   }
   assert.match(await usageErrorOf(() => runPaper('C6', { repeat: 9 }, context)), '--repeat=9');
+  assert.match(
+    await usageErrorOf(() => runPaper('C6', { warmUpMs: 9 }, context)),
+    '--warm-up-ms=9',
+  );
   assert.is(paperExperiment('t5').name, 'T5');
 });
 

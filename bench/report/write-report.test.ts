@@ -170,6 +170,34 @@ report('ends the percentile curve where fewer than ten values remain', async () 
   assert.ok(Math.abs(points[2].y / median - 1) < 0.1, 'the third vertex is near the median');
 });
 
+/** Adds a warm-up of 500 ms to a run. Its rate was still rising in the last trial. */
+function withWarmUps({ file, histograms }: SyntheticRun): SyntheticRun {
+  const rates = [250, 500].map((ms) => ({ ms, perSecond: ms / 10 }));
+  const trials = file.trials.map((trial, i, { length }) => {
+    const warmUp = { rule: 'steady', ms: 500, isRising: i === length - 1, rates } as const;
+    return { ...trial, tenths: [5, 7, 4], warmUp };
+  });
+  return { file: { ...file, seconds: 0.25, trials }, histograms };
+}
+
+report('draws the rate over time, and marks a point that was still rising', async () => {
+  const run = syntheticRun({ workload: 'append', knobs: { clients: [1, 2] }, repeats: 2 });
+  const html = await reportOf(withWarmUps(run));
+  assert.match(
+    textOf(html),
+    /At 1 of 2 points, the rate was still rising .* 500 ms still rising in 1 of 2/,
+  );
+  const [{ charts }] = sectionsOf(html).filter(({ id }) => id === 'warm-up');
+  assert.is(charts.map(({ name }) => name).join(), '2 clients (still rising),1 client');
+  const lines = charts[0].panels[0].curves.map(
+    ({ name, style, points }) => `${name}, ${style}: ${points.map(({ x, y }) => `${x}=${y}`)}`,
+  );
+  assert.equal(lines.slice(2), [
+    'repeat 2 (still rising), thin: 125=25,375=50,500=60',
+    'repeat 2 (still rising), thick: 500=60,600=60,725=80,750=80',
+  ]);
+});
+
 report('warns of failed and disturbed trials', async () => {
   const { file, histograms } = syntheticRun(shapes.interrupted);
   const [first, second, ...rest] = file.trials;
@@ -238,8 +266,9 @@ function open(page: string) {
 const inBrowser = onlyIf(chromium !== undefined, report);
 
 inBrowser('is drawn without console messages', async () => {
-  const { stdout, stderr } = await open(await reportOf(syntheticRun(shapes.failover)));
-  assert.is(stdout.match(/<g aria-label="tip"/g)?.length, 4, 'one chart of each section is drawn');
+  const { stdout, stderr } = await open(await reportOf(withWarmUps(syntheticRun(shapes.failover))));
+  assert.is(stdout.match(/<g aria-label="tip"/g)?.length, 5, 'one chart of each section is drawn');
+  assert.match(stdout, 'aria-description="still rising"');
   assert.match(stdout, '>sequencer killed</text>');
   assert.not.match(stderr, /CONSOLE/);
 });

@@ -47,6 +47,7 @@ for (const [args, message] of [
   ['--rate -5', '--rate must be a number from 1 to 1000000000: --rate=-5'],
   ['--rate 5,0', '--rate must be a number from 1 to 1000000000: --rate=0'],
   ['--rate 5,', '--rate must be a value or a comma-separated list: --rate=5,'],
+  ['--warm-up-ms 2s', '--warm-up-ms must be an integer from 0 to 60000: --warm-up-ms=2s'],
   ['--json x', 'a sweep does not accept --json: use --out, which writes run.json'],
   ['--out /', '--out must be a new or an empty folder: --out=/'],
 ] as const) {
@@ -58,6 +59,16 @@ for (const [args, message] of [
     assert.match((error as Error).message, message);
   });
 }
+
+command('takes --warm-up-ms for every workload, and adds no knob without it', async () => {
+  const defaults: Record<string, number> = { ycsb: 0, processes: 11_000 };
+  for (const { name } of builtIns) {
+    const valuesOf = async (flag: string) =>
+      (await select(name, flag)).points.map(({ knobs }) => knobs.warmUpMs);
+    assert.equal(await valuesOf('--warm-up-ms=10,20'), [10, 20], name);
+    assert.equal(await valuesOf('--seconds=1'), [defaults[name]], name);
+  }
+});
 
 command('makes a point of each target rate, for every workload', async () => {
   for (const { name } of builtIns) {

@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import Papa from 'papaparse';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -69,7 +70,10 @@ sweeps('writes every trial to the folder, and prints the medians of all points',
   ];
   const { code, text, progress, run: found } = await run(sweepOf(points, 2));
   assert.is(code, 0, text + progress);
-  assert.match(text, /^units +rate +latency p50\n +2 +2.00 K\/s \(2.00 K\/s–2.00 K\/s\) +2 µs$/m);
+  assert.match(text, /^units +rate +warm-up +latency p50$/m);
+  assert.match(text, /^ +2 +2.00 K\/s \(2.00 K\/s–2.00 K\/s\) +1.50 s +2 µs$/m);
+  assert.match(text, /^ +4 .* 1.50 s, still rising in 1 of 2 +4 µs$/m);
+  assert.match(text, /^At 1 of 2 points, the rate was still rising/m);
   const trials = found.trials.map((trial) =>
     trial.repeat === 1 ? { ...trial, figures: { ...trial.figures, latency_p999_us: 9 } } : trial,
   );
@@ -86,15 +90,16 @@ sweeps('writes every trial to the folder, and prints the medians of all points',
   const [heads, ...rows] = readFileSync(join(out, 'results.csv'), 'utf8').split('\r\n');
   assert.is(
     heads,
-    'workload,units,fate,point,repeat,rate_per_s,latency_p50_us,target_rate_per_s,other_load',
+    'workload,units,fate,point,repeat,rate_per_s,latency_p50_us,target_rate_per_s,other_load,' +
+      'is_still_rising,warmed_up_ms',
   );
-  const shares = rows.sort().map((row) => row.replace(/[\d.]+$/, 'share'));
+  const shares = rows.sort().map((row) => row.replace(/,,[\d.]+/, ',,share'));
   assert.equal(shares, [
     '',
-    'tiny,2,well,0,1,2001,2,,share',
-    'tiny,2,well,0,2,2002,2,,share',
-    'tiny,4,well,1,1,4001,4,,share',
-    'tiny,4,well,1,2,4002,4,,share',
+    'tiny,2,well,0,1,2001,2,,share,0,1000',
+    'tiny,2,well,0,2,2002,2,,share,0,2000',
+    'tiny,4,well,1,1,4001,4,,share,0,1000',
+    'tiny,4,well,1,2,4002,4,,share,1,2000',
   ]);
   assert.match(readFileSync(join(out, 'timeline.csv'), 'utf8'), /,10,3,"a ""unit"", killed"\r\n/);
   assert.is(found.coreToCoreNs, 50);
@@ -137,6 +142,8 @@ sweeps('runs YCSB on both links at each target rate, and records its properties'
     'mailbox 100',
     'mailbox 1000000000',
   ]);
+  for (const { warmUp } of found.trials)
+    assert.equal([warmUp?.rule, warmUp?.rates.length], [10, 2]);
   // The schedule of the low rate has 10 calls, or 11 after a rounding error.
   for (const { point, figures, notes } of found.trials) {
     if (points[point].rate === 100) assert.ok(figures.count <= 11, `count=${figures.count}`);
@@ -158,6 +165,22 @@ sweeps('continues after failed trials, and reports why they failed', async () =>
   assert.match(progress, /^The trial fate=fail, repeat 1 failed: requested failure\.$/m);
   assert.match(text, /^die +- +-$/m);
   assert.ok(existsSync(join(out, 'report.html')), progress);
+});
+
+sweeps('runs a trial again with the short warm-up if it runs out of space', async () => {
+  const path = join(folder, 'grows.mjs');
+  // Only the first trial fails.
+  const source = `import fs from 'node:fs';
+    export default { name: 'tiny', settings: () => ({ log: false }), client() {
+      const seen = new URL('seen', import.meta.url);
+      if (fs.existsSync(seen)) return () => {};
+      fs.writeFileSync(seen, '');
+      return () => Promise.reject(Object.assign(new Error('full'), { code: 'ERR_LOG_FULL' }));
+    } };`;
+  writeFileSync(path, source);
+  const { code, text, run: found } = await run(sweepOf([{}]), { workloads: pathToFileURL(path) });
+  assert.equal([code, found.trials[0].warmUp?.rule], [0, 'short']);
+  assert.match(text, /^The warm-up was short, .*^A trial failed with ERR_LOG_FULL and ran again/ms);
 });
 
 sweeps('kills a trial that hangs', async () => {

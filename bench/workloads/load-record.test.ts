@@ -63,6 +63,18 @@ record('spreads the operations of a long call over its intervals', () => {
   assert.is(ours.operations, 1015, 'all operations are counted');
 });
 
+record('has the rates of a warm-up that is longer than the measurement', () => {
+  const one = new LoadRecord({ ms: 100, intervalMs: 100 });
+  one.begin(0, 250);
+  for (const endedMs of [10, 20, 300, 600, 900, 1000]) one.add(0, endedMs, 1);
+  assert.equal(one.rates(3, 1000), [8, 4, 6]);
+  one.begin(0);
+  for (const endedMs of [10, 110]) one.add(0, endedMs, 1);
+  const totals = emptyTotals();
+  one.addTo(totals);
+  assert.equal(totals.ended, [1]);
+});
+
 record('discards the warm-up', () => {
   const ours = new LoadRecord({ ms: 300, intervalMs: 100 });
   ours.begin(0);

@@ -25,14 +25,16 @@ export class WarmUpRunner {
   readonly #group: ClientGroup;
   readonly #plan: TrialPlan;
   readonly #trial: Trial;
+  readonly #now: () => number;
   readonly #rates: RateSample[] = [];
   /** The duration of all loads so far. */
   #ms = 0;
 
-  constructor(group: ClientGroup, plan: TrialPlan, trial: Trial) {
+  constructor(group: ClientGroup, plan: TrialPlan, trial: Trial, now = () => performance.now()) {
     this.#group = group;
     this.#plan = plan;
     this.#trial = trial;
+    this.#now = now;
   }
 
   /** Also starts the extra client, if the plan has one. */
@@ -97,9 +99,9 @@ export class WarmUpRunner {
 
   async #load(load: GroupLoad): Promise<LoadResult> {
     const samples = Math.max(1, Math.min(SAMPLES_MAX, Math.round(load.ms / STEADY.roundMs)));
-    const beganMs = performance.now();
+    const beganMs = this.#now();
     const result = await this.#group.load({ ...load, samples });
-    const sampleMs = (performance.now() - beganMs) / samples;
+    const sampleMs = (this.#now() - beganMs) / samples;
     for (let i = 0; i < samples; i++) {
       this.#ms += sampleMs;
       const perSecond = result.answers.reduce((sum, { rates }) => sum + rates[i], 0);
