@@ -169,16 +169,20 @@ sweeps('continues after failed trials, and reports why they failed', async () =>
 
 sweeps('runs a trial again with the short warm-up if it runs out of space', async () => {
   const path = join(folder, 'grows.mjs');
-  // Only the first trial fails.
+  // Only the first trial fails. The workload's own knob does not set the warm-up.
   const source = `import fs from 'node:fs';
-    export default { name: 'tiny', settings: () => ({ log: false }), client() {
+    export default { name: 'tiny', knobs: { warmUpMs: 9 }, settings: () => ({ log: false }), client() {
       const seen = new URL('seen', import.meta.url);
       if (fs.existsSync(seen)) return () => {};
       fs.writeFileSync(seen, '');
       return () => Promise.reject(Object.assign(new Error('full'), { code: 'ERR_LOG_FULL' }));
     } };`;
   writeFileSync(path, source);
-  const { code, text, run: found } = await run(sweepOf([{}]), { workloads: pathToFileURL(path) });
+  const {
+    code,
+    text,
+    run: found,
+  } = await run(sweepOf([{ warmUpMs: 9 }]), { workloads: pathToFileURL(path) });
   assert.equal([code, found.trials[0].warmUp?.rule], [0, 'short']);
   assert.match(text, /^The warm-up was short, .*^A trial failed with ERR_LOG_FULL and ran again/ms);
 });

@@ -120,10 +120,10 @@ export async function runTrialWithinSpace(
   const first = await runTrial(trial, options);
   if (first === 'interrupted' || 'result' in first || !OUT_OF_SPACE.test(first.code ?? ''))
     return first;
-  if (trial.hasShortWarmUp || trial.point.knobs.warmUpMs) return first;
+  if (trial.hasShortWarmUp) return first;
   const second = await runTrial({ ...trial, hasShortWarmUp: true }, options);
   if (second === 'interrupted' || 'failure' in second) return second;
-  // If the workload sets its own warm-up, the second trial succeeded by chance.
+  // Only a result names its rule. If the duration was fixed, the second trial succeeded by chance.
   if (second.result.warmUp?.rule !== 'short') return first;
   const note = `A trial failed with ${first.code} and ran again with the short warm-up.`;
   return { ...second, result: { ...second.result, notes: [...second.result.notes, note] } };
