@@ -5,10 +5,14 @@
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { MessageType } from '../../../actors/message.ts';
 import { TangoError } from '../../../common/tango-error.ts';
+import { call as request } from '../../../runtime/log/procedure.ts';
 import type { ApplyContext } from '../../../runtime/objects/base/player.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
+import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
 import { freezeOrCopy } from '../../base/stored-value.ts';
+import { viewsOf } from '../support/opened-logs.ts';
 import { CONTRACT_CASES } from './contract-cases.ts';
 import { ContractFixture } from './contract-fixture.ts';
 import { call, type ObjectContract } from './object-contract.ts';
@@ -260,7 +264,7 @@ const WRONG: readonly (readonly [caseName: string, type: typeof Correct, message
   [NOTHING, AppendsAnyway, /the entries that set\(.*\) appends/],
   [NOTHING, LosesChanges, /the entries that set\(.*\) appends|gives/],
   [VALUES, StoresJson, /the value/],
-  [UNENCODABLE, AppendsFirst, /the tail/],
+  [UNENCODABLE, AppendsFirst, /the appends of rejected calls/],
   [UNENCODABLE, ThrowsWrongCode, /the codes of a/],
   [LARGE, KeysOfAnySize, /the codes of a key/],
 ];
@@ -299,6 +303,28 @@ contract('rejects a conflict table without exactly one valid mark per pair', asy
       { ...correctContract.conflicts[0], inBody: [[['get', 'a'], marks]] as const },
     ];
     await expectCaught(CONFLICTS, { conflicts }, /x or \. for each call/);
+  }
+});
+
+contract('does not count a lost position or an entry of the log as an append', async () => {
+  const own = await ContractFixture.open();
+  try {
+    const { tango, commitCounter } = own;
+    const { client, host } = viewsOf(tango);
+    const { sequencer: to, epoch } = client.map;
+    const from = tango.log.tailSync();
+    host.runSync(request({ to, epoch, type: MessageType.SEQUENCER_NEXT }));
+    assert.is(own.appendsSince(from), 1, 'a position that no entry follows');
+    // A checkpoint of the streams is due only after several positions for each stream.
+    for (let appends = 1; appends <= 20; appends++) {
+      commitCounter.addSync(1);
+      assert.is(own.appendsSince(from), appends);
+    }
+    host.runSync(checkpointStreams(client, 1));
+    assert.ok(tango.log.tailSync() >= from + 22);
+    assert.is(own.appendsSince(from), 20);
+  } finally {
+    await own.close();
   }
 });
 

@@ -109,8 +109,10 @@ async function checkConvergence(
       for (const [client, caller] of callers.entries()) {
         expectSame(caller.observe(), model.observe(), `client ${client} after step ${i}`);
       }
-      const [one, two] = callers.map((caller) => caller.tango.stats().views.position);
-      expectSame(one, two, 'the position of the views');
+      const unplayed = callers.map(({ tango }) =>
+        fixture.appendsSince(tango.stats().views.position),
+      );
+      expectSame(unplayed, [0, 0], 'the appends that the views have not played');
     }
   });
 }
@@ -258,7 +260,7 @@ async function checkRollback(
       await runStep(caller, model, { ...last, how, end: 'throws' });
       expectSame(caller.observe(), model.observe(), 'the object, after a transaction has thrown');
     }
-    expectSame(log.tailSync(), tail, 'the tail, after a transaction has thrown');
+    expectSame(fixture.appendsSince(tail), 0, 'the appends of a transaction that has thrown');
     for (const one of last.calls) {
       expectSame(caller.callSync(one), model.call(one), 'a call, after a transaction has thrown');
     }
@@ -282,9 +284,8 @@ async function checkNoOpsAppendNothing(
         const result = await caller.callAlone(one, how);
         expectSame(result, model.call(one), `what ${formatCall(one)} gives`);
         const isChange = !model.hasSameState(before) || contract.sets?.(one, result) === true;
-        const appended = log.tailSync() - tail;
         expectSame(
-          appended,
+          fixture.appendsSince(tail),
           isChange ? 1 : 0,
           `the entries that ${formatCall(one)} appends, ${how}`,
         );

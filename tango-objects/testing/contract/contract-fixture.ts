@@ -1,16 +1,17 @@
 /** The fixture for contract cases: two clients of one log, and a fresh object for each case. */
 
+import { readPosition } from '../../../runtime/log/read.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { TangoCounter } from '../../counter/tango-counter.ts';
 import { attach, type Tango, type UpgradeStep } from '../../tango.ts';
-import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
+import { LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { Caller, type ObjectContract } from './object-contract.ts';
 
 const LOG_BYTES = 128 * 2 ** 20;
 
 export class ContractFixture {
   readonly tango: Tango;
-  /** A second client. With LONG=1 it uses the other kind of link. */
+  /** A second client. Except in the short run, it uses the mailbox link. */
   readonly other: Tango;
   /** A counter that a transaction increments so that it has a change to commit. */
   readonly commitCounter: TangoCounter;
@@ -60,6 +61,23 @@ export class ContractFixture {
     const name = this.newName(contract);
     const one = await this.#open(contract, this.tango, name);
     return [one, await this.#open(contract, this.other, name)];
+  }
+
+  /**
+   * Returns the number of appends since the tail was `from`. The tail may have advanced further: the log
+   * appends entries of its own, and a writer that stalls for `holeFillMs` loses its position and takes
+   * another. An unused position that no entry follows has no such cause, so it counts as an append.
+   */
+  appendsSince(from: number): number {
+    const { client, host } = viewsOf(this.tango);
+    const tail = this.tango.log.tailSync();
+    let [entries, unused] = [0, 0];
+    for (let position = from; position < tail; position++) {
+      const entry = host.runSync(readPosition(client, position));
+      unused = entry.kind === 'data' ? 0 : unused + 1;
+      if (entry.kind === 'data' && entry.system === undefined) entries++;
+    }
+    return entries + unused;
   }
 
   /** Adds an upgrade step, and upgrades the log from both clients at once. */

@@ -77,7 +77,7 @@ export async function checkValuesRoundTrip(
     const tail = tango.log.tailSync();
     if (holder.rejects?.(make())) {
       await expectRejected(caller, holder, make());
-      expectSame(tango.log.tailSync(), tail, 'the tail');
+      expectSame(fixture.appendsSince(tail), 0, 'the appends of rejected calls');
       return;
     }
     caller.callSync(holder.put(make()));
@@ -134,7 +134,7 @@ export async function checkRejectsUnencodable(
   for (const holder of contract.holders ?? []) {
     for (const make of UNENCODABLE) await expectRejected(caller, holder, make());
   }
-  expectSame(log.tailSync(), tail, 'the tail');
+  expectSame(fixture.appendsSince(tail), 0, 'the appends of rejected calls');
   expectSame(caller.observe(), state, 'the object');
 }
 
@@ -149,7 +149,7 @@ export async function checkLargeValues(
       const tail = log.tailSync();
       await expectRejected(one, holder, 'k'.repeat(MB));
       await expectRejected(one, holder, new Uint8Array(MB));
-      expectSame(log.tailSync(), tail, 'the tail');
+      expectSame(fixture.appendsSince(tail), 0, 'the appends of rejected calls');
       continue;
     }
     const bytes = new Uint8Array(LARGE).fill(7);
