@@ -43,9 +43,10 @@ export type LoadAnswer = Awaited<ReturnType<typeof load>>;
 export type ClientRequest = { open: OpenRequest } | { load: LoadRequest } | { close: true };
 export type ClientReply = { readonly answer: LoadAnswer | undefined } | Failure;
 
+/** Long enough for a wait to use both a timer and `setImmediate`. */
+const FIRST_WAIT_MS = 5;
+
 const time = new ThreadTime();
-/** A clock that untimed work does not stop. */
-const realTime = new ThreadTime();
 const resources = new Resources();
 let url = import.meta.url;
 let client: Client;
@@ -67,6 +68,9 @@ if (process.argv[2] === 'client') {
 }
 
 async function open({ log, plan, buffer, ...request }: OpenRequest): Promise<void> {
+  // A thread's first wait changes the shape of Node's timers, and V8 discards the code that uses them.
+  // That must happen BEFORE the warm-up, not when the measurement waits for its start.
+  await time.wait(time.now() + FIRST_WAIT_MS, false);
   url = request.url;
   record = new LoadRecord(plan, buffer);
   const { use } = resources;
@@ -105,20 +109,21 @@ async function load({ ms, window, share, calls, samples, ...request }: LoadReque
   for (const name of Object.keys(counts)) counts[name] = 0;
   watchFailures(counts, record, window > 1);
   const before = statsOf(tango);
-  const clock = request.includesUntimed ? realTime : time;
+  const { includesUntimed = false } = request;
+  time.includeUntimed(includesUntimed);
   // Convert the request's times from the machine's clock to this thread's clock.
-  const offsetMs = processMs() - clock.now();
-  const startMs = request.startMs === undefined ? clock.now() : request.startMs - offsetMs;
+  const offsetMs = processMs() - time.now();
+  const startMs = request.startMs === undefined ? time.now() : request.startMs - offsetMs;
   const beginMs = request.beginMs === undefined ? startMs : request.beginMs - offsetMs;
   const pace = share && paceOf(share, beginMs, client.operationsPerCall);
   const untimedBeforeMs = time.untimedMs;
   record.begin(startMs, samples && ms / samples);
-  await clock.wait(startMs, false);
-  await runLoad(client, { endMs: startMs + ms, window, pace, calls }, record, clock);
-  const elapsedMs = clock.now() - startMs;
+  await time.wait(startMs, false);
+  await runLoad(client, { endMs: startMs + ms, window, pace, calls }, record, time);
+  const elapsedMs = time.now() - startMs;
   // A paced load ends early, after its last scheduled call.
   const loadMs = Math.max(ms, elapsedMs);
-  const timedShare = clock === time ? 1 : 1 - (time.untimedMs - untimedBeforeMs) / loadMs;
+  const timedShare = includesUntimed ? 1 - (time.untimedMs - untimedBeforeMs) / loadMs : 1;
   return {
     elapsedMs,
     rates: samples ? record.rates(samples, loadMs).map((rate) => rate / timedShare) : [],

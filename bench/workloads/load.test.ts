@@ -104,6 +104,21 @@ for (const pace of [undefined, { firstMs: 0, everyMs: 30 }]) {
   });
 }
 
+load('the clock includes untimed work only on request, and always adds it up', () => {
+  let ms = 0;
+  const time = new ThreadTime(() => ms);
+  const durations = [true, false].map((isIncluded) => {
+    time.includeUntimed(isIncluded);
+    const startMs = time.now();
+    ms += 10;
+    time.runUntimed(() => {
+      ms += 1000;
+    });
+    return time.now() - startMs;
+  });
+  assert.equal([durations, time.untimedMs], [[1010, 10], 2000]);
+});
+
 load('measures latency from the scheduled start, and skips no call after a stall', async () => {
   const time = new FakeTime();
   const { rows, record } = recorder();

@@ -239,10 +239,17 @@ const TIMER_LATE_MS = 1.5;
 const WAKE_LATE_MS = 0.15;
 const THREAD_INDEX = 0;
 
-/** The clock of a client thread. A wait sleeps for most of its duration, and then spins to end on time. */
+/**
+ * The clock of a client thread. A wait sleeps for most of its duration, and then spins to end on time.
+ *
+ * All loads of a client must use the same clock and the same branches of `now()`. V8 inlines it into the
+ * load's loop, and would otherwise discard that optimized loop when the measurement starts.
+ */
 export class ThreadTime {
   readonly #clock: () => number;
-  #excludedMs = 0;
+  #untimedMs = 0;
+  /** The share of `#untimedMs` that `now()` excludes. */
+  #excludedShare: 0 | 1 = 1;
   /**
    * A thread table with a single thread, used only for its blocking sleep. No other thread can wake it, so
    * a sleep always lasts until its deadline.
@@ -255,11 +262,16 @@ export class ThreadTime {
 
   /** The total duration of `runUntimed` so far. */
   get untimedMs(): number {
-    return this.#excludedMs;
+    return this.#untimedMs;
+  }
+
+  /** Sets whether the clock keeps running in `runUntimed`. The time may jump, so call this between loads. */
+  includeUntimed(isIncluded: boolean): void {
+    this.#excludedShare = isIncluded ? 0 : 1;
   }
 
   now(): number {
-    return this.#clock() - this.#excludedMs;
+    return this.#clock() - this.#excludedShare * this.#untimedMs;
   }
 
   /**
@@ -270,7 +282,7 @@ export class ThreadTime {
     try {
       return work();
     } finally {
-      this.#excludedMs += this.#clock() - startMs;
+      this.#untimedMs += this.#clock() - startMs;
     }
   }
 
