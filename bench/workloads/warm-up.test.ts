@@ -5,7 +5,7 @@ import { Random } from '../../actors/simulation/random.ts';
 import type { Settings, WorkloadDefinition } from '../define-workload.ts';
 import type { Trial } from '../sweep/trial.ts';
 import type { GroupLoad } from './client-group.ts';
-import { LEVEL, NOISY_FLAT, RECORDED_MS, RISING } from './testing/recorded-rates.ts';
+import { LEVEL, LONG_DIPS, NOISY_FLAT, RECORDED_MS, RISING } from './testing/recorded-rates.ts';
 import type { TrialPlan } from './trial-plan.ts';
 import { WarmUpRunner } from './warm-up.ts';
 import { type Knobs, pointOf, type Workload, workloadOf } from './workload.ts';
@@ -51,6 +51,26 @@ for (const [name, rates] of Object.entries(RISING)) {
 warmUps('ends after 3 s if the rate is level, and after 5 s if it falls', async () => {
   assert.is((await replay(LEVEL)).ms, 3000);
   assert.is((await simulate((ms) => 1 / (1000 + ms))).ms, 5000);
+});
+
+warmUps('waits for the end of a long dip, and reports the rise after it', async () => {
+  for (const [series, rates] of LONG_DIPS.entries()) {
+    const { ms, isRising } = await simulate((nowMs) => rates[nowMs / 250]);
+    assert.equal([ms, isRising], [10_000, true], `series=${series}`);
+  }
+});
+
+warmUps('ends before the limit if a short climb leads to an uneven rate', async () => {
+  const { ms, isRising } = await simulate((nowMs) => (nowMs < 1000 ? 10 : 1000 - (nowMs % 500)));
+  assert.equal([ms, isRising], [7000, false]);
+});
+
+warmUps('does not mistake noise after a long climb for a rise', async () => {
+  for (let seed = 1; seed <= 200; seed++) {
+    const random = new Random(seed);
+    const rateAt = (ms: number) => Math.min(ms, 3000) * (80 + 40 * random.next());
+    assert.not.ok((await simulate(rateAt)).isRising, `seed=${seed}`);
+  }
 });
 
 warmUps('does not mistake noise for a rise', async () => {
