@@ -65,9 +65,12 @@ export function someOf<T>(all: readonly T[], few: number): readonly T[] {
 }
 
 /**
- * Returns true for exactly one of `parts` consecutive seeds. The result depends only on the name, so adding a
- * test, file or mutant does not change which others are selected.
+ * Returns about one in `parts` of the items, so that `parts` consecutive seeds reach every item. A hash of
+ * its name selects an item, so adding a test or mutant does not displace another. If the hashes select
+ * nothing, returns the first item.
  */
-export function isInSample(name: string, parts: number, seed = SAMPLE_SEED): boolean {
-  return (createHash('sha256').update(name).digest().readUInt32LE() + seed) % parts === 0;
+export function sampleOf<T>(all: readonly T[], parts: number, nameOf: (item: T) => string): T[] {
+  const hashOf = (item: T) => createHash('sha256').update(nameOf(item)).digest().readUInt32LE();
+  const sample = all.filter((item) => (hashOf(item) + SAMPLE_SEED) % parts === 0);
+  return sample.length > 0 ? sample : all.slice(0, 1);
 }

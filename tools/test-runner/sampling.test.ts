@@ -27,7 +27,7 @@ sampling.after(() => rmSync(folder, { recursive: true }));
 function recorded(name: string, code: string, env: NodeJS.ProcessEnv): string[] {
   const [file, output] = [join(folder, `${name}.test.js`), join(folder, 'output')];
   const imports = `import { appendFileSync } from 'node:fs';
-    import { test } from 'uvu';
+    import { suite, test } from 'uvu';
     import { SEED, someOf } from '../../../shared-memory/testing/amounts.js';
     const record = (value) => appendFileSync(${JSON.stringify(output)}, value + ' ');`;
   writeFileSync(file, `${imports} ${code} test.run();`);
@@ -53,6 +53,22 @@ sampling('SAMPLE runs each test of a listed file with exactly one of consecutive
   const run = (TEST_SEED: string) =>
     recorded('tangolog', TEST_PER_LETTER, { SAMPLE: '3', TEST_SEED });
   assert.equal(SEEDS.flatMap(run).sort(), LETTERS);
+});
+
+sampling('SAMPLE runs a test of a listed file with every seed, and the hooks of that test', () => {
+  const code = `const first = suite('first');
+    first.skip('skipped', () => record('skipped'));
+    first.run();
+    test.before(() => record('before'));
+    test('the only test', () => record('test'));
+    test.after.each(() => record('after'));`;
+  for (const TEST_SEED of SEEDS) {
+    assert.equal(recorded('tangolog', code, { SAMPLE: '3', TEST_SEED }), [
+      'before',
+      'test',
+      'after',
+    ]);
+  }
 });
 
 sampling('SAMPLE runs every released program', () => {

@@ -20,8 +20,9 @@ import { setFlagsFromString } from 'node:v8';
 import type { Callback, Test } from 'uvu';
 import { IS_LONG, SEED } from '../../shared-memory/testing/amounts.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
-import { isTestSelected } from './choose-files.ts';
+import { samplePartsOf } from './choose-files.ts';
 import { emitEvent, LIST_RESOURCES_SIGNAL, NEXT_FILE } from './test-events.ts';
+import { TestSample } from './test-sample.ts';
 
 type Uvu = typeof import('uvu');
 
@@ -51,6 +52,8 @@ Object.assign(globalThis, { UVU_DEFER: 1, observeUvu: observed });
 
 /** The suites of the current file. */
 const suites = new Set<SuiteState>();
+/** The sample of the current file. */
+let sample: TestSample;
 let used = { seconds: 0, cpuS: 0 };
 
 process.on('exit', endFile);
@@ -68,7 +71,9 @@ for (const file of files) {
   // Reset uvu's queue BEFORE loading the file, so that uvu runs only this file's suites.
   Object.assign(globalThis, { UVU_QUEUE: [[null]], UVU_INDEX: 0 });
   suites.clear();
+  sample = new TestSample(samplePartsOf(file));
   await load(file);
+  sample.choose();
   const { exec } = await import('uvu');
   await exec();
   suites.forEach(reportUnrunTests);
@@ -168,25 +173,33 @@ function observe<T>(real: Test<T>, state: SuiteState): Test<T> {
   const define =
     (register: (name: string, handler: Callback<T>) => void) =>
     (name: string, handler: Callback<T>): void => {
-      if (!isTestSelected(process.argv[1], name)) return skip();
-      suites.add(state);
-      state.waiting++;
-      state.hasRun = false;
-      emitEvent({ type: 'Defined' });
-      register(name, watchTest(state, name, handler));
+      const defineNow = (): void => {
+        suites.add(state);
+        state.waiting++;
+        state.hasRun = false;
+        emitEvent({ type: 'Defined' });
+        register(name, watchTest(state, name, handler));
+      };
+      sample.add(name, defineNow, skip);
     };
+  const addHook =
+    (register: (handler: Callback<T>) => void, name: string) =>
+    (handler: Callback<T>): void =>
+      sample.whenChosen(() => register(watchHook(state, name, handler)));
   const hook = (name: 'before' | 'after') =>
-    Object.assign((handler: Callback<T>) => real[name](watchHook(state, name, handler)), {
-      each: (handler: Callback<T>) => real[name].each(watchHook(state, `${name}.each`, handler)),
+    Object.assign(addHook(real[name], name), {
+      each: addHook(real[name].each, `${name}.each`),
     });
   return Object.assign(define(real), {
     only: define(real.only),
-    skip,
+    skip: () => sample.whenChosen(skip),
     before: hook('before'),
     after: hook('after'),
     run(): void {
-      state.hasRun = true;
-      real.run();
+      sample.whenChosen(() => {
+        state.hasRun = true;
+        real.run();
+      });
     },
   });
 }

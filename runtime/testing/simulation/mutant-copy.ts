@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, extname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { transformSync } from 'esbuild';
-import { IS_LONG, isInSample, onlyIf, SHARE } from '../../../shared-memory/testing/amounts.ts';
+import { IS_LONG, onlyIf, SHARE, sampleOf } from '../../../shared-memory/testing/amounts.ts';
 import { LoadAwareDeadline } from '../../../shared-memory/testing/load-aware-deadline.ts';
 
 export interface Mutation {
@@ -149,7 +149,7 @@ async function runTest(folder: string, [test, words, own]: CatchingTest, enough?
 function chooseMutants(all: readonly Mutant[]): readonly Mutant[] {
   if (IS_LONG) return all;
   if (SHARE === 0) return [all[0]];
-  return all.filter(({ what }) => isInSample(what, Math.round(1 / SHARE)));
+  return sampleOf(all, Math.round(1 / SHARE), ({ what }) => what);
 }
 
 function testsOf({ seenBy, andBy }: Mutant): CatchingTest[] {
