@@ -5,16 +5,16 @@ import type { Knobs } from '../workloads/workload.ts';
 import { pointsExperiment, type Row } from './points-experiment.ts';
 
 const pointOn = (knobs: Knobs) => ({ workload: 'transactions', knobs });
+const peersOn = (knobs: Knobs) => ({
+  lmdb: pointOn({ ...knobs, store: 'lmdb' }),
+  'better-sqlite3': pointOn({ ...knobs, store: 'sqlite' }),
+});
 
 /** Returns a row for the rate, with its peers, and a row for the abort percentage. */
 function rowsOf(name: string, parameters: Row['parameters'], knobs: Knobs): Row[] {
   const base = { parameters, ...pointOn(knobs) };
-  const peers = {
-    lmdb: pointOn({ ...knobs, store: 'lmdb' }),
-    'better-sqlite3': pointOn({ ...knobs, store: 'sqlite' }),
-  };
   return [
-    { name, unit: 'transactions/s', ...base, peers },
+    { name, unit: 'transactions/s', ...base, peers: peersOn(knobs) },
     { name: `${name}, aborted`, unit: '%', ...base, figure: 'aborted_percent' },
   ];
 }
@@ -98,13 +98,18 @@ export const objectThreads = pointsExperiment({
     }
     return Object.entries(SHARING_MODES).flatMap(([name, sharing]) => {
       const knobs = { ...UPDATE, ...sharing };
+      // A peer has one write lock for all its tables, so separate keys take the place of separate maps.
+      const objects = sharing.objects === 'own' ? 'own-keys' : sharing.objects;
       return threadCounts.map(
         (clients): Row => ({
           name,
           unit: 'transactions/s',
           parameters: { threads: clients },
           ...pointOn({ ...knobs, clients }),
-          peers: { 'one thread': pointOn({ ...knobs, clients: 1 }) },
+          peers: {
+            'one thread': pointOn({ ...knobs, clients: 1 }),
+            ...peersOn({ ...knobs, objects, clients }),
+          },
         }),
       );
     });

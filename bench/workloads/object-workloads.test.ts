@@ -75,6 +75,9 @@ for (const store of ['lmdb', 'sqlite']) {
   )(`${store}: runs transactions, and times its first calls`, async () => {
     const { notes } = await runTiny(transactions, { store, keys: 100, updates: 1 });
     assert.match(notes[1], /never aborts one/);
+    // The trial fails unless the sum of both clients' keys equals the number of transactions.
+    const update = { store, reads: 0, writes: 0, updates: 1, keys: 1 };
+    await runTiny(transactions, { ...update, clients: 2, objects: 'own-keys' });
     assert.ok((await runTiny(startup, { store, calls: 1000 })).figures.first_1000_ms > 0);
   });
 }

@@ -162,7 +162,7 @@ export const objects = builtIn('object', {
 });
 
 /** The other stores use one map and only blocking calls, so these knobs must have their defaults. */
-const PEER_KNOBS = { window: 1, objects: 'shared', sharePercent: 0, link: 'direct' } as const;
+const PEER_KNOBS = { window: 1, sharePercent: 0, link: 'direct' } as const;
 
 /** The Tango paper's transactions: on one shared map, on one map per client, or on separate keys. */
 export const transactions = builtIn('transaction', {
@@ -191,8 +191,11 @@ export const transactions = builtIn('transaction', {
     if (used === 0) return 'a transaction must read or write: reads=0, writes=0, updates=0';
     if (used > keys)
       return `keys must be at least reads + writes + updates, which is ${used}: keys=${keys}`;
+    if (store === 'tangolog') return undefined;
+    if (knobs.objects === 'own')
+      return `only tangolog has a map per client: store=${store}, objects=own; use own-keys`;
     const names = Object.keys(PEER_KNOBS) as (keyof typeof PEER_KNOBS)[];
-    const name = names.find((one) => store !== 'tangolog' && knobs[one] !== PEER_KNOBS[one]);
+    const name = names.find((one) => knobs[one] !== PEER_KNOBS[one]);
     return name && `${name} applies only to tangolog: store=${store}, ${name}=${knobs[name]}`;
   },
   settings(knobs) {

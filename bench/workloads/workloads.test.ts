@@ -33,6 +33,7 @@ const REJECTED: readonly (readonly [workload: string, knobs: Knobs, named: strin
   ['objects', { writeRatio: 1.5 }, 'from 0 to 1: writeRatio=1.5'],
   ['transactions', { reads: 0, writes: 0 }, 'reads=0, writes=0, updates=0'],
   ['transactions', { keys: 5 }, '6: keys=5'],
+  ['transactions', { store: 'lmdb', objects: 'own' }, 'use own-keys'],
   ['transactions', { keys: 1e7, clients: 64, objects: 'own' }, '2 GiB: keys=10000000'],
   ['transactions', { store: 'lmdb', window: 2 }, 'store=lmdb, window=2'],
   ['namespace', { operation: 'move', window: 2 }, 'store=tangolog, window=2'],
