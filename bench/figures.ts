@@ -1,18 +1,19 @@
 /**
- * `npm run figures` measures docs/reference/figures.md, and updates the rows that README.md quotes. The
- * page's section "Measuring it yourself" describes the arguments.
+ * `npm run figures` measures docs/reference/figures.md, and updates the tables and the chart of README.md.
+ * The page's section "Measuring it yourself" describes the arguments.
  */
 import { mkdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { readMachine } from '../common/text/machine.ts';
 import { count } from '../common/text/numbers.ts';
 import { UsageError } from '../common/text/option-values.ts';
 import { benchCommand } from './experiments/bench-command.ts';
-import { quoteFigures, writeFigures } from './figures/figures-page.ts';
+import { quoteFigures, ratiosOf, writeFigures } from './figures/figures-page.ts';
 import { rowsOf, type Step, sectionsOf, stepsOf } from './figures/page-plan.ts';
+import { drawRatios } from './figures/ratio-chart.ts';
 import { ROUNDS, runRounds, type StepRun } from './figures/rounds.ts';
 import { commitOfSource } from './harness/source-commit.ts';
 import { peersFolder } from './stores/peer-packages.ts';
@@ -21,6 +22,7 @@ import { peersFolder } from './stores/peer-packages.ts';
 const ROOT = join(peersFolder() ?? '.', '..', '..');
 export const PAGE = join(ROOT, 'docs', 'reference', 'figures.md');
 export const README = join(ROOT, 'README.md');
+export const CHART = join(ROOT, 'docs', 'figures.svg');
 const USAGE = 'usage: npm run figures -- [--quick] [TITLE OF A SECTION]';
 
 if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
@@ -69,12 +71,15 @@ async function measureFigures(quick: boolean, title: string | undefined): Promis
     title,
   );
   const readme = quoteFigures(readFileSync(README, 'utf8'), page);
-  writeFileSync(quick ? join(folder, 'figures.md') : PAGE, page);
-  if (!quick) writeFileSync(README, readme);
+  const files = { [PAGE]: page, [README]: readme, [CHART]: drawRatios(ratiosOf(readme, page)) };
+  for (const [path, text] of Object.entries(files))
+    writeFileSync(quick ? join(folder, basename(path)) : path, text);
   // Under another name, the results remain available, but the next call measures again.
   const finished = `${folder}-${Date.now()}`;
   renameSync(folder, finished);
-  console.log(`\n${quick ? 'Every value can be measured' : `Updated ${PAGE} and ${README}`}.`);
+  console.log(
+    `\n${quick ? 'Every value can be measured' : `Updated ${Object.keys(files).join(', ')}`}.`,
+  );
   console.log(`The results of each round are in ${finished}.`);
 }
 

@@ -6,6 +6,9 @@ const ORIGIN = /\n\*\*Measured on:\*\* .*\n/;
 /** Matches the heading of the page or of a section, and the origin below it if there is one. */
 const HEADING = new RegExp(`^(##? .*\n)(?:${ORIGIN.source})?`);
 const TABLE_LINES = /(?:^\|.*\n)+/gm;
+const PERFORMANCE = /## Performance\n[\s\S]*?\n## /;
+/** The headings of the README's peers. Other columns, such as `one thread`, show tangolog itself. */
+const PEERS = ['lmdb', 'SQLite'];
 /** The marks after a label. The top of the page explains them. */
 const MARKS = / [†‡]/g;
 /** The units in which a result's unit is shown, from the largest to the smallest, with their sizes. */
@@ -13,6 +16,18 @@ const SCALES: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   ns: { s: 1e9, ms: 1e6, µs: 1e3 },
   bytes: { MiB: 2 ** 20 },
 };
+
+/** The cells of a table's row, by the headings of their columns. */
+type ShownRow = Readonly<Record<string, string>>;
+
+export interface Ratio {
+  readonly label: string;
+  /** The peer with the best median. */
+  readonly peer: string;
+  /** The ratio of the medians. Above 1, tangolog is better. */
+  readonly ratio: number;
+  readonly verdict: 'win' | 'tie' | 'loss';
+}
 
 /**
  * Replaces all tables, or only the tables of the section `onlyTitle`. `origin` describes the run, and is
@@ -49,25 +64,53 @@ export function writeFigures(
  * label, and a column by its heading. Throws if the page has no such row.
  */
 export function quoteFigures(readme: string, page: string): string {
-  const tables = page.replace(/<!--[^>]*>/g, '').match(TABLE_LINES) ?? [];
-  const rows = tables
-    .map(parseTable)
-    .flatMap(([heads, ...body]) =>
-      body.map((cells) => new Map(cells.map((cell, i) => [heads[i], cell.replace(MARKS, '')]))),
-    );
+  const rows = shownRowsOf(page);
   const quoteTable = (table: string): string => {
     const [heads, ...body] = parseTable(table);
     const quoted = body.map(([label]) => {
-      const row = rows.find((one) => one.get('measurement') === label);
-      if (row === undefined)
-        throw new Error(`the README quotes a row that the page lacks: label=${label}`);
-      return [label, ...heads.slice(1).map((head) => row.get(head)?.replace(/ \(.*/, '') ?? '–')];
+      const row = findRow(rows, label);
+      return [label, ...heads.slice(1).map((head) => row[head]?.replace(/ \(.*/, '') ?? '–')];
     });
     return tableOf([heads, ...quoted]);
   };
-  return readme.replace(/## Performance\n[\s\S]*?\n## /, (section) =>
-    section.replace(TABLE_LINES, quoteTable),
-  );
+  return readme.replace(PERFORMANCE, (section) => section.replace(TABLE_LINES, quoteTable));
+}
+
+/** Compares tangolog with the best peer in each row that the README quotes. Omits a row without a peer. */
+export function ratiosOf(readme: string, page: string): Ratio[] {
+  const rows = shownRowsOf(page);
+  const labels = [...shownRowsOf(PERFORMANCE.exec(readme)?.[0] ?? '').keys()];
+  return labels.flatMap((label) => {
+    const row = findRow(rows, label);
+    const median = (store: string) => Number.parseFloat(row[store].replace(/[*,]/g, ''));
+    const ratios = PEERS.filter((peer) => peer in row).map((peer): Ratio => {
+      const [own, other] = [median('tangolog'), median(peer)];
+      const verdict = row[`vs. ${peer}`].split(',')[0] as Ratio['verdict'];
+      return { label, peer, ratio: row.unit === 'per s' ? own / other : other / own, verdict };
+    });
+    return ratios.sort((a, b) => a.ratio - b.ratio).slice(0, 1);
+  });
+}
+
+/** Returns the rows of all tables in the text, by their labels. */
+function shownRowsOf(text: string): Map<string, ShownRow> {
+  const tables =
+    text
+      .replace(/<!--[^>]*>/g, '')
+      .replace(MARKS, '')
+      .match(TABLE_LINES) ?? [];
+  const rows = tables
+    .map(parseTable)
+    .flatMap(([heads, ...body]) =>
+      body.map((cells) => Object.fromEntries(cells.map((cell, i) => [heads[i], cell]))),
+    );
+  return new Map(rows.map((row) => [row.measurement, row]));
+}
+
+function findRow(rows: ReadonlyMap<string, ShownRow>, label: string): ShownRow {
+  const row = rows.get(label);
+  if (row !== undefined) return row;
+  throw new Error(`the README quotes a row that the page lacks: label=${label}`);
 }
 
 function cellsOf(row: FigureRow, rounds: readonly Round[]): string[] {
@@ -102,7 +145,8 @@ function cellsOf(row: FigureRow, rounds: readonly Round[]): string[] {
   return [row.label + marks, shownUnit, ...values, ...verdicts];
 }
 
-function digits(value: number, count = 3): string {
+/** Formats a value with `count` significant digits. */
+export function digits(value: number, count = 3): string {
   return value.toLocaleString('en-US', {
     minimumSignificantDigits: count,
     maximumSignificantDigits: count,

@@ -4,11 +4,12 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
-import { PAGE, README } from '../figures.ts';
+import { CHART, PAGE, README } from '../figures.ts';
 import { evidenceOf } from '../harness/evidence.ts';
 import type { Result } from '../harness/experiment.ts';
-import { quoteFigures, writeFigures } from './figures-page.ts';
+import { quoteFigures, ratiosOf, writeFigures } from './figures-page.ts';
 import { type Round, rowsOf, sampleOf, stepsOf } from './page-plan.ts';
+import { drawRatios } from './ratio-chart.ts';
 import { ROUNDS, type RunStep, runRounds } from './rounds.ts';
 
 const figures = suite('figures');
@@ -45,6 +46,56 @@ figures('the README quotes the page', () => {
   const readme = readFileSync(README, 'utf8');
   assert.fixture(quoteFigures(readme, page), readme);
   assert.throws(() => quoteFigures(readme, ''), /quotes a row that the page lacks/);
+});
+
+figures("the README's chart shows the figures of the page", () => {
+  const readme = readFileSync(README, 'utf8');
+  assert.match(readme, '](docs/figures.svg)');
+  const shapesOf = (svg: string) => svg.replaceAll('><', '>\n<');
+  assert.fixture(
+    shapesOf(drawRatios(ratiosOf(readme, page))),
+    shapesOf(readFileSync(CHART, 'utf8')),
+  );
+});
+
+figures(
+  'compares each quoted row with the peer that has the highest rate or the shortest time',
+  () => {
+    const comment = '<!-- table one thread, lmdb, SQLite\nobjects\n| a | get\n| b | get\n-->\n';
+    const plan = `# Page\n\n${comment}\n<!-- table\nobjects\n| alone | get\n-->\n`;
+    const readme = '## Performance\n\n| measurement |\n| - |\n| a |\n| alone |\n\n## Next';
+    const peers = { 'one thread': 9000, lmdb: 2000, SQLite: 500 };
+    const compare = (own: number[], unit: string) => {
+      const rounds = own.map((value) => ({ objects: [{ ...resultOf(value, 1, unit), peers }] }));
+      return ratiosOf(readme, writeFigures(plan, rounds, 'here'));
+    };
+    const label = 'a';
+    assert.equal(compare([4000], 'gets/s'), [{ label, peer: 'lmdb', ratio: 2, verdict: 'win' }]);
+    assert.equal(compare([4000], 'ms'), [{ label, peer: 'SQLite', ratio: 0.125, verdict: 'loss' }]);
+    assert.equal(compare([100, 250, 600], 'ms'), [
+      { label, peer: 'SQLite', ratio: 2, verdict: 'tie' },
+    ]);
+  },
+);
+
+figures('draws a win and a loss by the same factor as bars of the same length', () => {
+  const svg = drawRatios([
+    { label: 'a', peer: 'lmdb', ratio: 0.05, verdict: 'loss' },
+    { label: 'b < c & d', peer: 'lmdb', ratio: 20, verdict: 'win' },
+    { label: 'e', peer: 'SQLite', ratio: 400, verdict: 'win' },
+  ]);
+  const [squared, win, loss] = (svg.match(/<rect .*?>/g) ?? []).map((bar) => {
+    const attribute = (name: string) => Number(new RegExp(` ${name}="(.*?)"`).exec(bar)?.[1]);
+    return { x: attribute('x'), width: attribute('width') };
+  });
+  assert.ok(win.width > 10);
+  const errors = [
+    loss.width - win.width,
+    squared.width - 2 * win.width,
+    loss.x + loss.width - win.x,
+  ];
+  for (const pixels of errors) assert.ok(Math.abs(pixels) < 0.1, `errors=${errors}`);
+  for (const text of ['b &lt; c &amp; d', 'loss, 0.050 × lmdb']) assert.match(svg, `>${text}<`);
 });
 
 figures('the page shows each of its rows once, with a range', () => {
