@@ -66,4 +66,13 @@ logUsage('adds to a measurement what has changed since it began', () => {
   assert.equal(usage.data(), { ...expected, hasBulkRemovals: false });
 });
 
+logUsage('counts growth since a measurement if it exceeds the appended bytes', () => {
+  const usage = usageOf(10);
+  usage.track(900, 0);
+  usage.setMeasured(5000, usage.snapshot());
+  usage.add(100, 10);
+  usage.track(700, 100);
+  assert.is(usage.data().bytesSinceMeasured, 700);
+});
+
 logUsage.run();

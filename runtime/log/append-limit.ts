@@ -3,6 +3,7 @@
  * instead. Checkpoints and internal entries are exempt.
  */
 import { TangoError } from '../../common/tango-error.ts';
+import { failedDiskError } from './disk-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
 import { describeSizes } from './log-space.ts';
@@ -22,12 +23,16 @@ export class AppendLimit {
     this.#client = client;
   }
 
-  /** Returns an ERR_LOG_FULL error if an entry of `bytes` would exceed the limit, and otherwise undefined. */
+  /** Returns the error for an entry of `bytes` that would exceed the limit, and otherwise undefined. */
   errorIfExceeded(bytes: number): TangoError | undefined {
     this.#credit -= bytes;
     if (this.#credit >= 0) return undefined;
     this.#start = Math.max(this.#start, this.#client.memory.sequencer.trimMark());
     if (this.#tryRenew(bytes) || (this.#skipTrimmed() && this.#tryRenew(bytes))) return undefined;
+    return failedDiskError(this.#client.memory) ?? this.#limitError(bytes);
+  }
+
+  #limitError(bytes: number): TangoError {
     const { space } = this.#client;
     const [max, used] = [this.#bytesMax(), this.#used()];
     const sizes =

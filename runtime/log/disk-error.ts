@@ -1,5 +1,6 @@
 /** The errors with which a log on disk rejects changes. */
-import { DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
+import type { LogMemory } from '../../actors/log-memory.ts';
+import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
 
 /** What a failure of the disk can mean for a call, as the message states it, and the matching outcome. */
@@ -46,6 +47,18 @@ export function unflushedChangesError(reason: number): TangoError {
   const why = reason === 0 ? ': a thread of the log exited during close()' : '';
   const text = `the log is closed, and its last changes could not be flushed${why}`;
   return new TangoError(code, text, { outcome: 'unknown' });
+}
+
+/**
+ * Returns ERR_DISK_FAILED if the store will never accept a change again. Report it in place of a lack of
+ * space, whose remedies would fail too.
+ */
+export function failedDiskError(
+  { sequencer }: LogMemory,
+  state: DiskErrorState = 'nothing was changed',
+): TangoError | undefined {
+  const reason = sequencer.rejectReason();
+  return reason === DISK_FAILED || reason === STORE_REPLACED ? diskError(reason, state) : undefined;
 }
 
 /** Converts the result of `sequencer.rejectReason()` to an error. `state` says what became of the change. */

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
+import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
@@ -33,8 +34,12 @@ failedDisk.after.each(async () => {
   for (const tango of opened.splice(0).reverse()) await codeOf(() => tango.close());
 });
 
-async function openStore(processes: boolean, durability: Durability = 'commit'): Promise<Tango> {
-  const sizes = { logBytes: 2 ** 21, entryBytesMax: 4096 };
+async function openStore(
+  processes: boolean,
+  durability: Durability = 'commit',
+  options?: OpenOptions,
+): Promise<Tango> {
+  const sizes = { logBytes: 2 ** 21, entryBytesMax: 4096, ...options };
   opened.push(await open({ directory: join(folder, 'store'), processes, durability, ...sizes }));
   return opened[opened.length - 1];
 }
@@ -208,6 +213,49 @@ for (const processes of [false, true]) {
     );
   }
 }
+
+/** Repeats `change` until the log is full. */
+async function fill(change: (i: number) => unknown): Promise<void> {
+  let code = 'none';
+  for (let i = 0; code === 'none'; i++) code = await codeOf(() => change(i));
+  assert.is(code, 'ERR_LOG_FULL');
+}
+
+for (const processes of [false, true]) {
+  failedDisk(`rejected changes do not count as data: processes=${processes}`, async () => {
+    const tango = await openStore(processes, 'later');
+    const map = await tango.map('map');
+    const { usage } = new LogMemory(tango.handle.buffers);
+    await failOneSync(tango);
+    const before = usage.data().bytes;
+    const codes = new Set<string>();
+    // These values are larger than the space that the file has allocated, and together exceed the limit.
+    for (let i = 0; i < 20; i++) codes.add(await codeOf(() => map.set(i, LARGE.repeat(15))));
+    assert.equal([[...codes], usage.data().bytes], [[FAILED], before]);
+  });
+
+  failedDisk(`a store at its data limit reports the disk: processes=${processes}`, async () => {
+    const tango = await openStore(processes, 'later');
+    const [map] = await Promise.all([tango.map('map'), tango.counter('failing')]);
+    await fill((i) => map.set(i, LARGE));
+    await failOneSync(tango);
+    assert.is(await codeOf(() => map.set(-1, LARGE)), FAILED);
+    assert.is(await codeOf(() => map.setSync(-1, LARGE)), FAILED);
+    assert.is(await codeOf(() => tango.transact(() => map.setSync(-1, LARGE))), FAILED);
+  });
+}
+
+failedDisk('a log at its size limit reports the disk', async () => {
+  const tango = await openStore(true, 'later', { compaction: false });
+  const [map, entry] = [await tango.map('map'), new Uint8Array(4000)];
+  await tango.counter('failing');
+  for (let i = 0; i < 40; i++) await map.set(i, LARGE);
+  await fill(() => tango.log.append(entry));
+  await failOneSync(tango);
+  assert.is(await codeOf(() => tango.log.append(entry)), FAILED);
+  assert.is(await codeOf(() => tango.log.appendManySync([entry, entry])), FAILED);
+  assert.is(await codeOf(() => map.set(-1, LARGE.repeat(10))), FAILED);
+});
 
 inLongRun(failedDisk)('a journal that starts again does not accept changes again', async () => {
   const tango = await openStore(false);
