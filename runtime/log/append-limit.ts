@@ -29,7 +29,7 @@ export class AppendLimit {
     if (this.#credit >= 0) return undefined;
     this.#start = Math.max(this.#start, this.#client.memory.sequencer.trimMark());
     if (this.#tryRenew(bytes) || (this.#skipTrimmed() && this.#tryRenew(bytes))) return undefined;
-    return failedDiskError(this.#client.memory) ?? this.#limitError(bytes);
+    return failedDiskError(this.#client) ?? this.#limitError(bytes);
   }
 
   #limitError(bytes: number): TangoError {

@@ -1,7 +1,7 @@
 /** The errors with which a log on disk rejects changes. */
-import type { LogMemory } from '../../actors/log-memory.ts';
 import { DISK_FAILED, DISK_FULL, JOURNAL_ENDED, STORE_REPLACED } from '../../actors/sequencer.ts';
 import { TangoError } from '../../common/tango-error.ts';
+import type { LogAccess } from './log-access.ts';
 
 /** What a failure of the disk can mean for a call, as the message states it, and the matching outcome. */
 const OUTCOMES = {
@@ -53,12 +53,11 @@ export function unflushedChangesError(reason: number): TangoError {
  * Returns ERR_DISK_FAILED if the store will never accept a change again. Report it in place of a lack of
  * space, whose remedies would fail too.
  */
-export function failedDiskError(
-  { sequencer }: LogMemory,
-  state: DiskErrorState = 'nothing was changed',
-): TangoError | undefined {
-  const reason = sequencer.rejectReason();
-  return reason === DISK_FAILED || reason === STORE_REPLACED ? diskError(reason, state) : undefined;
+export function failedDiskError({ memory, upstream }: LogAccess): TangoError | undefined {
+  if (memory.sequencer.rejectReason() === 0) upstream?.sharedStore?.detectFailure();
+  const reason = memory.sequencer.rejectReason();
+  const hasFailed = reason === DISK_FAILED || reason === STORE_REPLACED;
+  return hasFailed ? diskError(reason, 'nothing was changed') : undefined;
 }
 
 /** Converts the result of `sequencer.rejectReason()` to an error. `state` says what became of the change. */

@@ -7,11 +7,13 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogMemory } from '../../../actors/log-memory.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import type { SharedFileClient } from '../../../runtime/store/processes/shared-file-client.ts';
 import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
+import { viewsOf } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 30_000;
 const FAILED = 'ERR_DISK_FAILED';
@@ -244,6 +246,20 @@ for (const processes of [false, true]) {
     assert.is(await codeOf(() => tango.transact(() => map.setSync(-1, LARGE))), FAILED);
   });
 }
+
+failedDisk('a store at its data limit reports the failed sync of another process', async () => {
+  const tango = await openStore(true, 'later');
+  const map = await tango.map('map');
+  await fill((i) => map.set(i, LARGE));
+  await tango.flush();
+  // This process has nothing left to sync, so no sync of its own reveals the failure.
+  const { sharedStore } = viewsOf(await openStore(true)).client;
+  await tango.sync();
+  await tango.flush();
+  const failure = Object.assign(new Error('EIO: injected'), { code: 'EIO', syscall: 'fdatasync' });
+  (sharedStore as SharedFileClient).failure(failure, 'the latest changes may be lost');
+  assert.is(await codeOf(() => map.set(-1, LARGE)), FAILED);
+});
 
 failedDisk('a log at its size limit reports the disk', async () => {
   const tango = await openStore(true, 'later', { compaction: false });
