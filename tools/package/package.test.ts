@@ -82,6 +82,12 @@ packed('does not make npm install the packages that it has adapters for', () => 
   assert.equal(peers.filter(isInstalled), []);
 });
 
+// .ci/run builds only once, with `build`, so it tests `prepare` only if the two do the same.
+packed('is prepared like the tested build, without source maps', () => {
+  const { prepare, build } = require('tangolog/package.json').scripts;
+  assert.is(prepare.replace(' -- --sourceMap false', ''), build.replace(' -- --sourcemap', ''));
+});
+
 packed('can be imported', async () => {
   assert.is(await run(process.execPath, ['run.mjs']), 'one 42 TangoMap\n');
 });
