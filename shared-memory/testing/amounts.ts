@@ -8,6 +8,9 @@ import { createHash } from 'node:crypto';
 
 export const IS_LONG = process.env.LONG === '1';
 
+/** The argument of the test runner's `--changed`. If it is set, nothing is sampled. */
+export const { CHANGED } = process.env;
+
 /** The share of the long run's seeds, kills and mutants that a short run uses. `.ci/run` sets it. */
 export const SHARE = Number(process.env.SHARE ?? 0);
 
@@ -55,11 +58,11 @@ export function inLongRun<Suite extends Define>(suite: Suite): Suite {
 }
 
 /**
- * Returns all items in the long run, and otherwise `few` items spread evenly over the list. Each seed shifts
- * the selection by one, so `all.length / few` consecutive seeds reach every item.
+ * Returns all items in the long run and with `--changed`, and otherwise `few` items spread evenly over the
+ * list. Each seed shifts the selection by one, so `all.length / few` consecutive seeds reach every item.
  */
 export function someOf<T>(all: readonly T[], few: number): readonly T[] {
-  if (IS_LONG || all.length <= few) return all;
+  if (IS_LONG || CHANGED !== undefined || all.length <= few) return all;
   const indexOf = (i: number) => (Math.floor((i * all.length) / few) + SAMPLE_SEED) % all.length;
   return Array.from({ length: few }, (_, i) => all[indexOf(i)]);
 }

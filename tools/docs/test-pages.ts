@@ -1,7 +1,7 @@
 /** Tests that the programs of Markdown pages compile, run and print what they claim. See programs.ts. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -13,6 +13,7 @@ import { ETCD_VERSION, EtcdCluster } from '../../runtime/cluster/testing/etcd-cl
 import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { findRoot } from '../tidy/source-tree.ts';
+import { identityOf } from './program-identity.ts';
 import {
   needsEtcd,
   onThisMachine,
@@ -26,26 +27,40 @@ const here = dirname(fileURLToPath(import.meta.url));
 export const ROOT = findRoot(here);
 const require = createRequire(import.meta.url);
 
+/** The pages of tools/released/ whose programs each run in a process of their own. */
+export const RELEASED_PAGES = readdirSync(join(ROOT, 'tools/released'))
+  .filter((name) => /(?<!README|-api)\.md$/.test(name))
+  .map((name) => `tools/released/${name}`);
+
+interface PageOptions {
+  /** Selects the programs of a page that are run. */
+  readonly select?: (programs: readonly Program[], path: string) => readonly Program[];
+  /** Pages whose programs another test file runs. Equal programs are only compiled here. */
+  readonly runElsewhere?: readonly string[];
+  /**
+   * Writes extra files for the programs to import. Inside `folder`, each page has a subfolder: the page's
+   * path without `.md`.
+   */
+  readonly addFiles?: (folder: string) => void;
+}
+
 /**
- * Adds a test to `tests` for each selected program of the given pages. If etcd is not installed, the test of
- * a program that needs it is skipped.
+ * Adds a test to `tests` for each selected program of the given pages. A program that several pages share
+ * runs only once. If etcd is not installed, the test of a program that needs it is skipped.
  *
  * @param paths The pages, relative to the root of the repository.
- * @param select Selects the programs of a page that are run.
- * @param addFiles Writes extra files for the programs to import. Inside `folder`, each page has a
- *   subfolder: the page's path without `.md`.
  */
 export function testPages(
   tests: Test,
   paths: readonly string[],
-  select: (programs: readonly Program[], path: string) => readonly Program[] = (all) => all,
-  addFiles: (folder: string) => void = () => {},
+  { select = (all) => all, runElsewhere = [], addFiles }: PageOptions,
 ): void {
-  const pages = paths.map((path) => ({
-    path,
-    folder: path.replace(/\.md$/, ''),
-    programs: programsOf(readFileSync(join(ROOT, path), 'utf8')),
-  }));
+  const pages = paths.map(readPage);
+  const tested = new Set(
+    runElsewhere
+      .map(readPage)
+      .flatMap(({ programs }) => runnable(programs).map((one) => identityOf(one, programs))),
+  );
   /** Holds the program files. It is inside the package, so that `import 'tangolog'` resolves. */
   const files = mkdtempSync(join(here, 'pages-'));
   /** Holds the working directories of the programs. */
@@ -61,10 +76,12 @@ export function testPages(
         writeFileSync(join(files, folder, program.name), text);
       }
     }
-    addFiles(files);
-    if (pages.some(({ programs }) => programs.some(({ name }) => name.endsWith('ts'))))
-      compile(files);
+    addFiles?.(files);
   });
+
+  // This test comes first, because the others run the compiled files.
+  if (pages.some(({ programs }) => programs.some(({ name }) => name.endsWith('ts'))))
+    tests('the TypeScript programs compile', () => compile(files));
 
   tests.after(async () => {
     await etcd?.stop();
@@ -73,12 +90,20 @@ export function testPages(
 
   for (const { path, folder, programs } of pages) {
     for (const program of select(runnable(programs), path)) {
+      const identity = identityOf(program, programs);
+      if (tested.has(identity)) continue;
+      tested.add(identity);
       const canRun = !needsEtcd(program) || ETCD_VERSION !== undefined;
       onlyIf(canRun, tests)(`${path}:${program.line}`, async () => {
         await run(join(files, folder), mkdtempSync(join(scratch, 'run-')), program);
       });
     }
   }
+}
+
+function readPage(path: string) {
+  const programs = programsOf(readFileSync(join(ROOT, path), 'utf8'));
+  return { path, folder: path.replace(/\.md$/, ''), programs };
 }
 
 function compile(folder: string): void {

@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { runExamples } from '../docs/api/run-examples.ts';
-import { ROOT, testPages } from '../docs/test-pages.ts';
+import { RELEASED_PAGES, ROOT, testPages } from '../docs/test-pages.ts';
 
 const FOLDER = 'tools/released';
 
@@ -15,10 +15,9 @@ const released = suite('released');
 const FILES = readdirSync(join(ROOT, FOLDER));
 /** The commits whose types and flags are recorded. */
 const COMMITS = FILES.flatMap((name) => /^(\w+)-flags\.json$/.exec(name)?.[1] ?? []);
-const PAGES = FILES.filter((name) => name.endsWith('.md') && name !== 'README.md').map(
+const API_PAGES = FILES.filter((name) => name.endsWith('-api.md')).map(
   (name) => `${FOLDER}/${name}`,
 );
-const API_PAGES = PAGES.filter((path) => path.endsWith('-api.md'));
 
 /**
  * An error may have a code that is newer than a release. The pages check separately that TangoErrorCode still
@@ -43,12 +42,7 @@ function addTypes(folder: string): void {
   }
 }
 
-testPages(
-  released,
-  PAGES.filter((path) => !API_PAGES.includes(path)),
-  (all) => all,
-  addTypes,
-);
+testPages(released, RELEASED_PAGES, { addFiles: addTypes });
 
 for (const path of API_PAGES) {
   released(`the examples of ${path} run`, async () => {
