@@ -11,6 +11,7 @@ import { RARE_EVENTS } from '../../simulation/simulated-observer.ts';
 import { simulateHandOver, simulateLog } from '../../simulation/simulated-workload.ts';
 
 const simulation = suite('simulation of the log');
+const knownSeeds = suite('seeds that have found a fault in the log');
 
 const SEEDS = Number(process.env.SEEDS ?? amount('SEEDS_LOG', { short: 40, long: 4000 }));
 const HAND_OVER_SEEDS = amount('SEEDS', { short: 20, long: 1500 });
@@ -54,7 +55,7 @@ simulation(`satisfies its contract during hand-overs in ${HAND_OVER_SEEDS} seeds
   runSeeds({ ...run, count: HAND_OVER_SEEDS }).expectMarks(HAND_OVER_EVENTS);
 });
 
-simulation('keeps the timers of an actor whose clock has jumped', () => {
+knownSeeds('keeps the timers of an actor whose clock has jumped', () => {
   runSeeds({
     name: 'hand-over',
     file: import.meta.url,
@@ -64,24 +65,26 @@ simulation('keeps the timers of an actor whose clock has jumped', () => {
   });
 });
 
-simulation('finishes a rebuild in a log whose slots are full, once it is trimmed', () => {
+knownSeeds('finishes a rebuild in a log whose slots are full, once it is trimmed', () => {
   runSeeds({ name: 'log', file: import.meta.url, run: simulateLog, from: 173_370, count: 1 });
 });
 
-simulation(
+knownSeeds(
   'replaces the sequencer of a log whose slots are full, after two ranges have merged',
   () => {
     runSeeds({ name: 'log', file: import.meta.url, run: simulateLog, from: 186_294, count: 1 });
   },
 );
 
-simulation('retains the tail of a range that begins while the sequencer is being built', () => {
+knownSeeds('retains the tail of a range that begins while the sequencer is being built', () => {
   runSeeds({ name: 'log', file: import.meta.url, run: simulateLog, from: 504_959, count: 1 });
 });
 
-simulation('appends once without a sequencer, if the write outlives a stand-in', () => {
+knownSeeds('appends once without a sequencer, if the write outlives a stand-in', () => {
   for (const from of [815_801, 821_031])
     runSeeds({ name: 'hand-over', file: import.meta.url, run: simulateHandOver, from, count: 1 });
 });
 
+// These run first, so that a mutant that they catch does not wait for the search.
+knownSeeds.run();
 simulation.run();
