@@ -9,7 +9,7 @@ import { testMutants } from './simulation/mutant-copy.ts';
 import { WAKE_UP_MUTANTS } from './wake-up-mutants.ts';
 
 const mutants = suite('log mutants');
-testMutants(mutants, [
+await testMutants(mutants, [
   ...LOG_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...JOURNAL_MUTANTS,

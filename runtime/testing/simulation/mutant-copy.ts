@@ -1,12 +1,27 @@
 /** Mutation testing: breaks one rule in a copy of the compiled sources and checks that a test catches it. */
 import { spawn } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, extname, join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { transformSync } from 'esbuild';
-import { IS_LONG, onlyIf, SHARE, sampleOf } from '../../../shared-memory/testing/amounts.ts';
+import {
+  CHANGED,
+  IS_LONG,
+  onlyIf,
+  SHARE,
+  sampleOf,
+} from '../../../shared-memory/testing/amounts.ts';
+import { changedModules } from '../../../shared-memory/testing/changed-modules.ts';
 import { LoadAwareDeadline } from '../../../shared-memory/testing/load-aware-deadline.ts';
 
 export interface Mutation {
@@ -82,24 +97,21 @@ class MutantCopy {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /**
-   * Undoes earlier edits, applies `mutations` and returns the copy's folder. Throws if a text does not
-   * match.
-   */
-  edit(...mutations: readonly Mutation[]): string {
+  /** Undoes earlier edits, applies `mutant` and returns the copy's folder. Throws on a mismatch. */
+  edit(mutant?: Mutant): string {
     for (const [path, text] of this.#before) writeFileSync(path, text);
     this.#before.clear();
-    for (const { file, edits } of mutations) {
-      for (const name of [file].flat()) this.#editModule(name, edits);
-    }
+    for (const { name, edits } of mutant ? editsOf(mutant) : []) this.#editModule(name, edits);
     return this.#folder;
   }
 
   #editModule(name: string, edits: Mutation['edits']): void {
     const path = join(this.#folder, name + EXTENSION);
-    const text = readFileSync(path, 'utf8');
-    if (!this.#before.has(path)) this.#before.set(path, text);
-    writeFileSync(path, edited(name, text, edits));
+    const original = readFileSync(path, 'utf8');
+    if (!this.#before.has(path)) this.#before.set(path, original);
+    const { text, mismatches } = edited(name, original, edits);
+    if (mismatches.length > 0) throw new Error(mismatches.join('\n'));
+    writeFileSync(path, text);
   }
 }
 
@@ -109,14 +121,41 @@ function compile(path: string): string {
   return transformSync(source, { loader: 'ts' }).code;
 }
 
-/** Applies the edits to a module's text. Throws if a text is missing or ambiguous. */
-function edited(name: string, original: string, edits: Mutation['edits']): string {
-  return edits.reduce((text, [from, to, where]) => {
+/** Applies the edits to a module's text. Reports each text that is missing or ambiguous. */
+function edited(name: string, text: string, edits: Mutation['edits']) {
+  const mismatches: string[] = [];
+  for (const [from, to, where] of edits) {
     const pieces = text.split(from);
     const isFound = where === 'everywhere' ? pieces.length > 1 : pieces.length === 2;
-    if (!isFound) throw new Error(`expected exactly one match in ${name}: ${from}`);
-    return pieces.join(to);
-  }, original);
+    if (isFound) text = pieces.join(to);
+    else mismatches.push(`${name} has ${pieces.length - 1} matches of ${JSON.stringify(from)}`);
+  }
+  return { text, mismatches };
+}
+
+/** Throws an error with a line for each edit that does not match the compiled code. */
+export function assertMutantsMatch(all: readonly Mutant[]): void {
+  const found = all.flatMap((mutant) =>
+    editsOf(mutant).flatMap(({ name, edits }) => {
+      const path = join(ROOT, name + EXTENSION);
+      const mismatches = existsSync(path)
+        ? edited(name, readFileSync(path, 'utf8'), edits).mismatches
+        : [`${name} does not exist`];
+      return mismatches.map((mismatch) => ({ name, line: `"${mutant.what}": ${mismatch}` }));
+    }),
+  );
+  if (found.length === 0) return;
+  // The runner's summary shows only the first line.
+  const names = [...new Set(found.map(({ name }) => name))].join(', ');
+  const lines = found.map(({ line }) => line).join('\n');
+  throw new Error(`${found.length} edits do not match, in ${names}\n${lines}`);
+}
+
+/** Returns each module that the mutant edits, with its edits. */
+function editsOf(mutant: Mutant) {
+  return [mutant, ...(mutant.with ?? [])].flatMap(({ file, edits }) =>
+    [file].flat().map((name) => ({ name, edits })),
+  );
 }
 
 /**
@@ -145,11 +184,36 @@ async function runTest(folder: string, [test, words, own]: CatchingTest, enough?
   return { status, output };
 }
 
-/** Returns all mutants in the long run, and one in the short run. If SHARE is set, returns that share. */
-function chooseMutants(all: readonly Mutant[]): readonly Mutant[] {
+/**
+ * Returns all mutants in the long run, and one in the short run. If SHARE is set, returns that share, and
+ * with `--changed` the mutants of the changed modules.
+ */
+async function chooseMutants(all: readonly Mutant[]): Promise<readonly Mutant[]> {
+  if (CHANGED !== undefined)
+    return mutantsOfChanges(all, changedModules(join(ROOT, '..'), CHANGED));
   if (IS_LONG) return all;
   if (SHARE === 0) return [all[0]];
   return sampleOf(all, Math.round(1 / SHARE), ({ what }) => what);
+}
+
+/** Returns the mutants that edit a changed module, have a changed test, or are in a changed list. */
+export async function mutantsOfChanges(
+  all: readonly Mutant[],
+  changed: readonly string[],
+): Promise<Mutant[]> {
+  const lists = changed.filter(
+    (path) => path.endsWith('-mutants.js') && existsSync(join(ROOT, path)),
+  );
+  const modules = await Promise.all(
+    lists.map((path) => import(pathToFileURL(join(ROOT, path)).href)),
+  );
+  const listed = new Set(modules.flatMap((exports) => Object.values(exports).flat()));
+  return all.filter(
+    (mutant) =>
+      listed.has(mutant) ||
+      editsOf(mutant).some(({ name }) => changed.includes(`${name}.js`)) ||
+      testsOf(mutant).some(([test]) => changed.includes(`${test}.test.js`)),
+  );
 }
 
 function testsOf({ seenBy, andBy }: Mutant): CatchingTest[] {
@@ -168,21 +232,15 @@ interface Suite {
  * Checks that all mutants match, and defines a test for each chosen mutant. `MUTANT=words` selects the
  * mutants with these words in their description or test file, and `VERBOSE=1` prints the test output.
  */
-export function testMutants(mutants: Suite, all: readonly Mutant[]): void {
+export async function testMutants(mutants: Suite, all: readonly Mutant[]): Promise<void> {
   const { MUTANT, VERBOSE } = process.env;
   const isNamed = ({ what, seenBy }: Mutant) => `${seenBy[0]} ${what}`.includes(MUTANT ?? '');
-  const chosen = MUTANT === undefined ? chooseMutants(all) : all.filter(isNamed);
+  const chosen = MUTANT === undefined ? await chooseMutants(all) : all.filter(isNamed);
   const source = new MutantCopy();
-  const edit = (mutant: Mutant): string => source.edit(mutant, ...(mutant.with ?? []));
   mutants.before(() => source.open());
   mutants.after(() => source.close());
 
-  mutants('every mutant matches the compiled code', () => {
-    for (const { file, edits } of all.flatMap((one) => [one, ...(one.with ?? [])])) {
-      for (const name of [file].flat())
-        edited(name, readFileSync(join(ROOT, name + EXTENSION), 'utf8'), edits);
-    }
-  });
+  mutants('every mutant matches the compiled code', () => assertMutantsMatch(all));
 
   for (const mutant of chosen) {
     const { what, isHarmless = false } = mutant;
@@ -190,7 +248,7 @@ export function testMutants(mutants: Suite, all: readonly Mutant[]): void {
       mutants(`${by[0]} ${isHarmless ? 'accepts' : 'catches'} that ${what}`, async () => {
         const expected = by[1] instanceof RegExp ? by[1] : FAILED_CASE;
         const enough = VERBOSE || isHarmless ? undefined : expected;
-        const { status, output } = await runTest(edit(mutant), by, enough);
+        const { status, output } = await runTest(source.edit(mutant), by, enough);
         if (VERBOSE) console.log(`${what}\n${output}`);
         const isCaught = FAILED_CASE.test(output) && expected.test(output);
         if (isHarmless ? status === 0 : isCaught) return;
