@@ -192,6 +192,7 @@ control('does not retain the results of completed calls', async () => {
   const { calls } = connect();
   setFlagsFromString('--expose-gc');
   const gc = runInNewContext('gc') as () => void;
+  setFlagsFromString('--no-expose-gc');
   const heap = (): number => {
     gc();
     return process.memoryUsage().heapUsed;

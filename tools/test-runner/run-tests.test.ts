@@ -3,12 +3,13 @@
  * fail for its own reason, because a runner that cannot fail proves nothing.
  */
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { extname, join } from 'node:path';
+import { existsSync, writeFileSync } from 'node:fs';
+import { basename, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { findTestFiles } from './choose-files.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { findTestFiles, groupFiles } from './choose-files.ts';
 
 const here = fileURLToPath(new URL('.', import.meta.url));
 const fixtures = join(here, 'fixtures');
@@ -152,6 +153,17 @@ runTests('prints a command that repeats a failed property with the same values',
 runTests('skips the fixtures folder when searching its parent', () => {
   assert.ok(existsSync(fixtures));
   assert.not.ok(findTestFiles(here).some((path) => path.includes('fixtures')));
+});
+
+runTests('runs a file that measures its process first, and a file that changes it alone', () => {
+  const folder = temporaryDirectory();
+  const sources: Record<string, string> = { m: 'heapBytes()', o: 'process.env.A = 1' };
+  const files = ['a', 'm1', 'b', 'o', 'c', 'd', 'm2'].map((name) => join(folder, name));
+  for (const file of files) writeFileSync(file, sources[basename(file)[0]] ?? '');
+  const grouped = (size: number) =>
+    groupFiles(files, size).map((group) => group.map((file) => basename(file)).join(' '));
+  assert.equal(grouped(2), ['a b', 'm1 c', 'o', 'd', 'm2']);
+  assert.equal(grouped(1), ['a', 'm1', 'b', 'o', 'c', 'd', 'm2']);
 });
 
 runTests.run();

@@ -13,11 +13,18 @@ import {
 } from 'node:fs';
 import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
-import { findTestFiles, groupFiles, isSlow, RELEASED_PROGRAMS } from './choose-files.ts';
+import { changedModules } from '../../shared-memory/testing/changed-modules.ts';
+import {
+  findTestFiles,
+  groupFiles,
+  isSlow,
+  RELEASED_PROGRAMS,
+  testsOfChanges,
+} from './choose-files.ts';
 import { printFile, printSummary } from './report.ts';
 import { runTestFiles, type TestFileReport } from './test-file.ts';
 
@@ -28,7 +35,9 @@ const FILES_PER_CORE = 2;
  * In the short run, files share a process, because loading and compiling the library takes longer than most
  * of their tests.
  */
-const FILES_PER_PROCESS = IS_LONG ? 1 : 12;
+const FILES_PER_PROCESS = IS_LONG ? 1 : 36;
+/** The limit if slow files are included. A larger group could still be running when the others have ended. */
+const SLOW_FILES_PER_PROCESS = IS_LONG ? 1 : 12;
 /** Each run's seed stands for this many simulation seeds, which is more than any test uses by default. */
 const SEEDS_PER_RUN = 10_000;
 
@@ -37,14 +46,19 @@ const { values, positionals } = parseArgs({
   options: {
     filter: { type: 'string', default: '' },
     all: { type: 'boolean', default: false },
+    changed: { type: 'string' },
     concurrency: { type: 'string', default: `${FILES_PER_CORE * availableParallelism()}` },
-    'deadline-s': { type: 'string', default: IS_LONG ? '600' : '120' },
-    'cpu-s': { type: 'string', default: IS_LONG ? 'Infinity' : '60' },
+    'deadline-s': { type: 'string' },
+    'cpu-s': { type: 'string' },
   },
 });
+const { changed: base } = values;
+const isUnsampled = IS_LONG || base !== undefined;
+values['deadline-s'] ??= isUnsampled ? '600' : '120';
+values['cpu-s'] ??= isUnsampled ? 'Infinity' : '60';
 const concurrency = positive('concurrency');
 const limits = { deadlineS: positive('deadline-s'), cpuSMax: positive('cpu-s') };
-const includesSlow = IS_LONG || values.all || values.filter !== '' || positionals.length > 0;
+const includesSlow = isUnsampled || values.all || values.filter !== '' || positionals.length > 0;
 
 const seed = readSeed();
 process.env.FIRST_SEED ??= `${1 + seed * SEEDS_PER_RUN}`;
@@ -53,13 +67,15 @@ installStandIn();
 const found = (positionals.length > 0 ? positionals : [DIST])
   .flatMap((path) => findTestFiles(resolve(path)))
   .filter((file) => file.includes(values.filter, DIST.length - 1));
-const files = found.filter((file) => includesSlow || !isSlow(file));
-if (files.length < found.length) {
+const files =
+  base === undefined ? found.filter((file) => includesSlow || !isSlow(file)) : chooseChanged(base);
+if (files.length < found.length && !includesSlow) {
   console.log(`${found.length - files.length} slow files skipped: --all includes them`);
 }
 if (files.length === 0) console.log('no test file found');
+const groupSizeMax = includesSlow ? SLOW_FILES_PER_PROCESS : FILES_PER_PROCESS;
 // Use smaller groups if there are few files, so that every concurrent slot has work.
-const waiting = groupFiles(files, Math.min(FILES_PER_PROCESS, files.length / concurrency));
+const waiting = groupFiles(files, Math.min(groupSizeMax, files.length / concurrency));
 const done: TestFileReport[] = [];
 await Promise.all(Array.from({ length: concurrency }, runWaitingGroups));
 const limitFlags = [`--deadline-s=${limits.deadlineS}`, `--cpu-s=${limits.cpuSMax}`];
@@ -73,6 +89,21 @@ async function runWaitingGroups(): Promise<void> {
     done.push(...reports);
     reports.forEach(printFile);
   }
+}
+
+/** Returns the found files that the changes since `base` select, and turns off sampling. */
+function chooseChanged(base: string): string[] {
+  const changed = changedModules(join(DIST, '..'), base);
+  if (changed.length === 0) {
+    console.log(`no module has changed since ${base}\n0 passed, 0 failed`);
+    process.exit(0);
+  }
+  process.env.CHANGED = base;
+  delete process.env.SAMPLE;
+  const nameOf = (file: string): string => relative(DIST, file);
+  const chosen = testsOfChanges(changed, [...findTestFiles(DIST), ...found].map(nameOf));
+  console.log(`modules changed since ${base}: ${changed.length}`);
+  return found.filter((file) => chosen.includes(nameOf(file)));
 }
 
 function positive(name: 'concurrency' | 'deadline-s' | 'cpu-s'): number {

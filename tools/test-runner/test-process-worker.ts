@@ -16,13 +16,13 @@ import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
-import { setFlagsFromString } from 'node:v8';
 import type { Callback, Test } from 'uvu';
 import { IS_LONG, SEED } from '../../shared-memory/testing/amounts.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
 import { samplePartsOf } from './choose-files.ts';
 import { emitEvent, LIST_RESOURCES_SIGNAL, NEXT_FILE } from './test-events.ts';
 import { TestSample } from './test-sample.ts';
+import { tuneCompiler } from './tune-compiler.ts';
 
 type Uvu = typeof import('uvu');
 
@@ -41,11 +41,7 @@ const TICKS_PER_SECOND = 100;
 /** Garbage is collected between two files if the array buffers exceed this size. */
 const MAPPED_BYTES_MAX = 2 ** 30;
 
-// Delay optimization: most tests finish before it pays off, and it would take a quarter of the short run's
-// time. Later versions of Node do not have this flag.
-if (!IS_LONG && process.version.startsWith('v20.')) {
-  setFlagsFromString('--interrupt-budget=1000000');
-}
+if (!IS_LONG) tuneCompiler();
 
 // uvu reads UVU_DEFER once, on load, and then starts no test until exec() is called.
 Object.assign(globalThis, { UVU_DEFER: 1, observeUvu: observed });
