@@ -89,8 +89,12 @@ changed('chooses changed tests, the tests in the folders of modules, and the mut
   assert.is(chosenBy('a/one.test.js', 'a/deleted.test.js'), 'one mutants');
   assert.is(chosenBy('a/module.js'), 'one two three mutants');
   assert.is(chosenBy('a/b/module.js', 'ab/module.js'), 'four five six mutants');
-  assert.is(chosenBy('a/b/untested/module.js'), 'four five mutants');
-  assert.is(chosenBy('index.js', 'untested/module.js'), 'mutants');
+});
+
+changed('chooses the short run and the nearest tests for a folder without tests', () => {
+  const tests = ['a/quick.test.js', 'a/leaks.test.js', 'examples/slow.test.js'];
+  assert.equal(testsOfChanges(['examples/untested/module.js'], tests), [tests[0], tests[2]]);
+  assert.equal(testsOfChanges(['index.js'], tests), [tests[0]]);
 });
 
 changed('runs a slow file without sampling', () => {
@@ -132,7 +136,7 @@ changed('fails if the base is not a commit', () => {
   for (const base of ['missing', '', '--output=file', 'same.ts']) {
     const { status, stderr } = run(`--changed=${base}`);
     assert.is(status, 1);
-    assert.match(stderr, 'git cannot list the changed files: fatal: ');
+    assert.match(stderr, /^git cannot list the changed files: fatal: .*\n$/);
   }
 });
 

@@ -72,7 +72,7 @@ const files =
 if (files.length < found.length && !includesSlow) {
   console.log(`${found.length - files.length} slow files skipped: --all includes them`);
 }
-if (files.length === 0) console.log('no test file found');
+if (files.length === 0) console.log(`no test file found${base ? ' for these changes' : ''}`);
 const groupSizeMax = includesSlow ? SLOW_FILES_PER_PROCESS : FILES_PER_PROCESS;
 // Use smaller groups if there are few files, so that every concurrent slot has work.
 const waiting = groupFiles(files, Math.min(groupSizeMax, files.length / concurrency));
@@ -93,7 +93,13 @@ async function runWaitingGroups(): Promise<void> {
 
 /** Returns the found files that the changes since `base` select, and turns off sampling. */
 function chooseChanged(base: string): string[] {
-  const changed = changedModules(join(DIST, '..'), base);
+  let changed: string[];
+  try {
+    changed = changedModules(join(DIST, '..'), base);
+  } catch (error) {
+    console.error((error as Error).message);
+    process.exit(1);
+  }
   if (changed.length === 0) {
     console.log(`no module has changed since ${base}\n0 passed, 0 failed`);
     process.exit(0);
