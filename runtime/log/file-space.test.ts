@@ -5,6 +5,7 @@ import type { TangoError } from '../../common/tango-error.ts';
 import { Flight } from '../../shared-memory/flight.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import { AdvisoryLock } from '../../shared-memory/view-table.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
 import { EntryAppends } from './append-entry.ts';
 import { Deferred } from './deferred.ts';
@@ -140,6 +141,50 @@ test('a large store allocates its checkpoint step by step after it is opened', (
   assert.ok(claim(first, 100) && first.space.allocated() < 2 * MIB);
   memory.usage.add(MIB / 2, 0);
   assert.ok(claim(first, 100) && first.space.allocated() > 1000 * MIB);
+});
+
+/** Returns a store with ample space, to which `written` bytes have been added with `durability: 'later'`. */
+function laterStore(written: number, logBytes = Infinity) {
+  const { first, memory } = store(Infinity, MIB, logBytes);
+  const { fileSpace, space } = first;
+  memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 1;
+  memory.usage.add(written, 0);
+  run(fileSpace.allocate(0));
+  const lead = (): number => {
+    const bytes = fileSpace.unrequestedBytes();
+    return bytes === space.reserveBytes ? 0 : bytes - fileSpace.ampleBytes();
+  };
+  return { first, memory, lead };
+}
+
+test("the lead of the file is what has been written with 'later', up to a segment", () => {
+  assert.equal([laterStore(1000).lead(), laterStore(10 * MIB).lead()], [1000, 2 * MIB]);
+  const { memory, lead } = laterStore(10 * MIB);
+  memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 0;
+  assert.is(lead(), 0);
+});
+
+test('the lead does not regain the space that a close or a vacuum uses or returns', () => {
+  const { memory, lead } = laterStore(10 * MIB);
+  memory.views.tryLock(AdvisoryLock.CHECKPOINT, 1, () => true);
+  assert.is(lead(), 0);
+  memory.views.unlock(AdvisoryLock.CHECKPOINT, 1);
+  memory.usage.add(MIB, 0);
+  assert.is(lead(), 0);
+});
+
+test("the lead stays within the free disk space and the file's maximum size", () => {
+  const onFullDisk = laterStore(10 * MIB);
+  onFullDisk.memory.fileUsage.setGrowthBytes(MIB);
+  const atLimit = laterStore(10 * MIB, 64 * MIB);
+  atLimit.memory.journalStats[JournalStat.FILE_BYTES] = 3 * 64 * MIB;
+  assert.equal([onFullDisk.lead(), atLimit.lead()], [0, 0]);
+});
+
+test('a checkpoint keeps the lead', () => {
+  const { fileSpace, space } = laterStore(10 * MIB).first;
+  run(fileSpace.replenish(MIB));
+  assert.is(space.allocated(), fileSpace.ampleBytes() + 3 * MIB);
 });
 
 test.run();

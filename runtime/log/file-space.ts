@@ -15,6 +15,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import type { Flight } from '../../shared-memory/flight.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
+import { AdvisoryLock } from '../../shared-memory/view-table.ts';
 import { type LogSpace, OVERSHOOT } from './log-space.ts';
 import { type Procedure, pause } from './procedure.ts';
 
@@ -172,13 +173,24 @@ export class FileSpace {
   *replenish(bytes: number): Procedure<void> {
     const { space, memory } = this.#client;
     if (!this.isOn || bytes > space.allocated()) return;
-    // Go by the file's size, because trimmed entries occupy it until they are reclaimed.
-    const growthMax = OVERSHOOT * space.limit - memory.journalStats[JournalStat.FILE_BYTES];
-    const max = space.allocated() + (1 - UNUSED_END_SHARE) * growthMax;
-    const wanted = Math.min(bytes + this.ampleBytes(), max);
+    const wanted = this.#withLead(bytes + this.ampleBytes());
     // The end is fixed, so that a steady flow of changes cannot postpone the checkpoint.
     const end = memory.usage.total() + wanted;
     if (wanted <= space.free()) yield* this.#grow(() => end - memory.usage.total());
+  }
+
+  /**
+   * Returns the free bytes that the journal allocates without a request, so that ample space stays ample. A
+   * checkpoint allocates for itself, because the file shrinks after that of a close or a vacuum.
+   */
+  unrequestedBytes(): number {
+    const { space, memory } = this.#client;
+    const ample = this.ampleBytes();
+    const wanted = this.#withLead(ample);
+    const isIdle = memory.views.owner(AdvisoryLock.CHECKPOINT) === 0;
+    const mayLead =
+      isIdle && ample <= space.allocated() && wanted > ample && wanted <= space.free();
+    return mayLead ? wanted : space.reserveBytes;
   }
 
   /** Checks an accepted entry of `log.append` again, because other processes may have used its space. */
@@ -246,6 +258,23 @@ export class FileSpace {
   /** Returns the free bytes below which the changes of another process may be waiting for space. */
   nearlyFullBytes(): number {
     return this.ampleBytes() + MARGIN_SEGMENTS * this.#client.memory.sharedFile.segmentBytes;
+  }
+
+  /**
+   * Adds a *lead* to `bytes`, and caps them at the file's maximum size. A change with `durability: 'later'`
+   * waits for the disk only if the file lacks space, so the file stays up to a segment ahead of such changes.
+   * Benchmark: the p99 of `tangolog bench ycsb --records 1000 --rate 10000 --seconds 8 --durability later`.
+   */
+  #withLead(bytes: number): number {
+    const { space, memory } = this.#client;
+    const { journalStats, usage, fileUsage, sharedFile } = memory;
+    const hasLead = journalStats[JournalStat.ACKNOWLEDGED_EARLY] !== 0 && !memory.sizes.isShared;
+    // A program that writes little must not grow the file for nothing.
+    const lead = Math.min(usage.total() - fileUsage.opened().total, sharedFile.segmentBytes);
+    // Go by the file's size, because trimmed entries occupy it until they are reclaimed.
+    const growthMax = OVERSHOOT * space.limit - journalStats[JournalStat.FILE_BYTES];
+    const max = space.allocated() + (1 - UNUSED_END_SHARE) * growthMax;
+    return Math.min(hasLead ? bytes + lead : bytes, max);
   }
 
   #neededBytes(bytes: number, use: SpaceUse): number {

@@ -2,6 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EventQueue } from '../../../actors/event-queue.ts';
 import { Message, MessageType } from '../../../actors/message.ts';
+import { JournalStat } from '../../../shared-memory/journal-stats.ts';
 import { Deferred } from '../../log/deferred.ts';
 import { trimPrefix } from '../../log/trims.ts';
 import { clientOfLog } from '../../testing/client-of-log.ts';
@@ -113,6 +114,20 @@ test('grows the file on request, and returns that space when the log is closed',
   assert.ok(client.space.allocated() >= 500_000 && store.file.size() > size);
   client.inFlight(() => journal.finish());
   assert.is(store.file.size(), size);
+});
+
+test("grows the file ahead of changes with durability: 'later', without a request", () => {
+  const { client, memory, journal, run, append } = sleepingJournal();
+  const { fileSpace, space } = client;
+  memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 1;
+  const position = fileSpace.ampleBytes() + SEGMENT_BYTES;
+  journal.receive(Object.assign(new Message(), { type: MessageType.JOURNAL_GROW, position }));
+  run(100);
+  for (let i = 0; i < 60; i++) {
+    append(10_000);
+    run(100);
+    assert.ok(space.allocated() >= fileSpace.ampleBytes(), `i=${i}`);
+  }
 });
 
 test.run();
