@@ -37,7 +37,7 @@ import { TimeSlice } from './time-slices.ts';
 
 /** The poll interval while a call waits for the previous call on the same reader. */
 const BUSY_POLL_MS = 0.05;
-/** A backward walk checks its time slice once per this many steps. */
+/** A backward walk checks its time slice once per this many steps, and at each step in the file. */
 const STEPS_PER_CLOCK_READ = 64;
 
 /** What a backward walk found at a position: backpointers to follow, nothing useful, or a trimmed prefix. */
@@ -239,7 +239,8 @@ export class StreamReader {
     const slice = new TimeSlice(this.#client.context, STEPS_PER_CLOCK_READ);
     let lowest = tail;
     while (found.length <= maxCount) {
-      if (slice.isOver()) yield* slice.next();
+      const isInFile = this.#client.isEvicted(lowest);
+      if (slice.isOver(isInFile ? STEPS_PER_CLOCK_READ : 1)) yield* slice.next();
       for (let i = 0; i < pointers.count; i++) {
         const position = pointers.positions[i];
         if (position <= this.#known) return;

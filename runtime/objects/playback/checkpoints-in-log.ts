@@ -37,6 +37,11 @@ export class KnownCheckpoints {
   /** Every checkpoint below this position is in the table, or is not needed. */
   #end: Position = 0;
 
+  /** The position at which the next search begins, unless it is trimmed. */
+  get end(): Position {
+    return this.#end;
+  }
+
   /**
    * Returns the untrimmed checkpoints from `start()` on, as of one moment. `start()` must never decrease. Do
    * not filter the result by a later trim mark: after a newer checkpoint, all of them may be trimmed.
@@ -61,7 +66,10 @@ export class KnownCheckpoints {
     const reader = new StreamReader(client, CHECKPOINTS_ID, Math.max(this.#end, trimmed));
     yield* reader.sync();
     const positions = reader.takeKnown(Number.POSITIVE_INFINITY);
+    // The first trim searches the whole history, in which each read from the file may verify a segment.
+    const timeSlice = new TimeSlice(client.context);
     for (const position of positions) {
+      if (client.isEvicted(position) && timeSlice.isOver()) yield* timeSlice.next();
       // The checkpoint may have been replaced and trimmed.
       const index = yield* unlessTrimmed(indexAt(loader, position));
       if (index !== undefined) this.#table.add({ ...decodeSummary(index, position), position });

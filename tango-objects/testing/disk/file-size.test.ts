@@ -4,7 +4,8 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
-import { OpenedLogs } from '../support/opened-logs.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const test = suite('file size');
 const logs = new OpenedLogs();
@@ -43,6 +44,21 @@ for (const processes of [false, true]) {
     ok(growth <= 2 * MIB, `growth=${growth}`);
   });
 }
+
+test("the file grows ahead of changes with durability: 'later'", async () => {
+  const tango = await logs.openWithThreads({
+    directory: temporaryDirectory(),
+    durability: 'later',
+  });
+  const { fileSpace, space } = viewsOf(tango).client;
+  const appendEntries = (count: number) =>
+    tango.log.appendMany(Array(count).fill(Buffer.alloc(50_000)));
+  await appendEntries(50);
+  for (let i = 0; i < 8; i++) {
+    await appendEntries(6);
+    await until('the file has a lead', () => space.allocated() >= fileSpace.ampleBytes() + MIB);
+  }
+});
 
 test('a change does not overtake an entry that waits for the file to grow', async () => {
   const tango = await logs.openWithThreads({ directory: temporaryDirectory(), entryBytesMax: MIB });
