@@ -56,7 +56,11 @@ test("the file grows ahead of changes with durability: 'later'", async () => {
   await appendEntries(50);
   for (let i = 0; i < 8; i++) {
     await appendEntries(6);
-    await until('the file has a lead', () => space.allocated() >= fileSpace.ampleBytes() + MIB);
+    await until('the file has a lead', async () => {
+      // The journal adds the lead only after a batch.
+      await tango.log.append(Buffer.alloc(1));
+      return space.allocated() >= fileSpace.ampleBytes() + MIB;
+    });
   }
 });
 
