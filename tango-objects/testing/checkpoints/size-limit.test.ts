@@ -11,6 +11,7 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
+import type { Tango } from '../../tango.ts';
 import { countCalls } from '../support/call-counts.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
@@ -36,6 +37,20 @@ async function fill(
   throw new Error('no change was rejected');
 }
 
+/**
+ * Fills the map `m` with the keys from `first` on. After fill(), a checkpoint may still be running, and the
+ * data may exceed the limit by the estimate's tolerance. So the last values are added again, after a
+ * checkpoint.
+ */
+async function fillExactly(tango: Tango, first: number): ReturnType<typeof fill> {
+  const map = await tango.map('m');
+  const kept = (await fill((i) => map.set(first + i, VALUE))).count - 3;
+  for (let i = 0; i < 3; i++) await map.delete(first + kept + i);
+  await tango.checkpoint();
+  const { count, error } = await fill((i) => map.set(first + kept + i, VALUE));
+  return { count: kept + count, error };
+}
+
 async function nextMilliseconds(): Promise<void> {
   const due = Date.now() + 1;
   await until('the entries have expired', () => Date.now() > due);
@@ -46,7 +61,7 @@ sizeLimit(
   async () => {
     const tango = await logs.open(SMALL);
     const map = await tango.map('m');
-    const { count, error } = await fill((i) => map.set(i, VALUE));
+    const { count, error } = await fillExactly(tango, 0);
     const numbers = /needed=(\d+), free=(\d+), used=(\d+), max=(\d+)/.exec(error.message) ?? [];
     const [needed, free, used, max] = numbers.slice(1).map(Number);
     assert.match(error.message, `logBytes=${SMALL.logBytes}`);
@@ -69,7 +84,7 @@ sizeLimit(
   async () => {
     const tango = await logs.open(SMALL);
     const map = await tango.map('m');
-    const { count } = await fill((i) => map.set(1000 + i, VALUE));
+    const { count } = await fillExactly(tango, 1000);
     const other = await (await logs.attach(tango)).map('m');
     for (let i = 0; i < 300; i++) {
       await map.set(1000 + i, VALUE.toUpperCase());
