@@ -18,7 +18,7 @@ export interface LogThreadData extends ActorThreadData {
   readonly watch: SocketAddress;
   /** Undefined if the log has no backend thread. */
   readonly backend?: BackendThreadData | undefined;
-  /** The tables that the owner has loaded before there was a registry. */
+  /** The tables that the owner has loaded before there was a registry. Only thread 0 gets them. */
   readonly tables: Table[];
 }
 

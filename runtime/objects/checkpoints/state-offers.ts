@@ -115,16 +115,16 @@ export class StateOffers {
         views.offer(this.#context.host.thread, mark, NO_STATES);
       }
     };
-    this.#context.client.run(this.#offer(mark), { done: cleanUp, failed: cleanUp });
+    this.#context.client.run(this.#offer(mark, writer), { done: cleanUp, failed: cleanUp });
   }
 
-  *#offer(mark: Position): Procedure<void> {
+  *#offer(mark: Position, writer: number): Procedure<void> {
     // Yield first, so that the work does not run inside the playback pass that reached the mark.
     yield* pause(0);
     yield* this.#encoder.encode();
     if (!(yield* this.#encoder.doOptionalBytesFit())) return;
     const appender = new RecordAppender(this.#context.client, mark + 1);
-    const sections = yield* appender.states(this.#encoder.states);
+    const sections = yield* appender.states(this.#encoder.states, writer);
     const list = yield* this.#appender.parts([encodeValue(sections, LIST_DESCRIPTION)]);
     if (list.length === 1)
       this.#context.client.memory.views.offer(this.#context.host.thread, mark, list[0]);

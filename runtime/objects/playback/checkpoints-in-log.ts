@@ -3,6 +3,7 @@
  * seen before, and decodes only their summaries. The sections, which locate each object's state, are decoded
  * on demand. For the gain, see `tangolog bench growth`, rows "open the next …".
  */
+import { countOf } from '../../../common/binary-search.ts';
 import {
   CHECKPOINTS_ID,
   decodeIndex,
@@ -36,10 +37,17 @@ export class KnownCheckpoints {
   #table = new CheckpointTable();
   /** Every checkpoint below this position is in the table, or is not needed. */
   #end: Position = 0;
+  /** The positions of the marks that the searches have met, including heartbeats, in ascending order. */
+  #marks: Position[] = [];
 
   /** The position at which the next search begins, unless it is trimmed. */
   get end(): Position {
     return this.#end;
+  }
+
+  /** Returns the first known mark above `position`, or Infinity. Its checkpoint may have no record. */
+  markAbove(position: Position): Position {
+    return this.#marks[countOf(this.#marks, (mark) => mark <= position)] ?? Infinity;
   }
 
   /**
@@ -53,6 +61,7 @@ export class KnownCheckpoints {
       try {
         yield* this.#addNewCheckpoints(client, loader, trimmed);
         this.#table = this.#table.from(trimmed);
+        if (this.#marks[0] < trimmed) this.#marks = this.#marks.filter((mark) => mark >= trimmed);
         // Search again if the start has moved: checkpoints may have been trimmed before they were read.
         if (lowest() === trimmed) return this.#table;
       } catch (error) {
@@ -73,6 +82,7 @@ export class KnownCheckpoints {
       // The checkpoint may have been replaced and trimmed.
       const index = yield* unlessTrimmed(indexAt(loader, position));
       if (index !== undefined) this.#table.add({ ...decodeSummary(index, position), position });
+      else if (position > (this.#marks.at(-1) ?? -1)) this.#marks.push(position);
     }
     // Advance only AFTER adding all of them, so that a concurrent search finds them too.
     this.#end = Math.max(this.#end, (positions.at(-1) ?? -1) + 1);

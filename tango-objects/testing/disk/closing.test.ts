@@ -10,6 +10,7 @@ import { codeAndOutcomeOf, codeOf } from '../../../shared-memory/testing/fixture
 import { until } from '../../../shared-memory/testing/within.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { attach, open, type Tango } from '../../tango.ts';
+import { blockWrites } from '../support/blocked-writes.ts';
 import { idlePolls } from '../support/call-counts.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
@@ -37,17 +38,6 @@ async function write(tango: Tango): Promise<void> {
 async function storedChanges(): Promise<number> {
   await using tango = await open({ directory: logs.directory });
   return (await tango.map('orders')).size;
-}
-
-/**
- * Acquires the file's write lock as the owner, so that nothing is written. Resolves to a function that
- * releases it.
- */
-async function blockWrites(tango: Tango): Promise<(next?: number) => void> {
-  const { writeLock, threads, sizes } = new LogMemory(tango.handle.buffers);
-  const owner = threads.incarnation(sizes.actorThreads);
-  await until('the write lock is free', () => writeLock.transfer(WriteLockState.FREE, owner));
-  return (next = WriteLockState.FREE) => void writeLock.transfer(owner, next);
 }
 
 closing('close() waits for a disk that takes seconds', async () => {
