@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { BLOCK_BYTES, rangeOf } from '../../runtime/objects/base/table-bytes.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
+import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import {
   cacheBytes,
   check,
@@ -35,7 +36,7 @@ async function openStore(options?: OpenOptions, hasChecksums = true) {
   return { directory, tango, map, table: entriesOf(map).rows!.table as EntryTable };
 }
 
-test('tryRead() returns only the blocks before a damaged block, and does not fail the view', async () => {
+test('tryRead() stops at a damaged block, and a scanner never returns its bytes', async () => {
   const { directory, tango, table } = await openStore();
   const file = tableViewOf(tango).file!;
   const intact = Buffer.from(rangeOf(table.source, 0, table.source.length));
@@ -50,6 +51,15 @@ test('tryRead() returns only the blocks before a damaged block, and does not fai
   equal(read(damaged).length, 0);
   deepEqual(read(damaged + 1), blocks(damaged + 1, damaged + 6));
   equal(file.failure, undefined);
+  // The log's read may still have an intact copy of the damaged block.
+  const scanner = table.source.scan();
+  for (const block of [damaged - 2, damaged - 1, damaged]) {
+    const code = await codeOf(() => {
+      const at = scanner.load(block * BLOCK_BYTES, (block + 1) * BLOCK_BYTES);
+      deepEqual(scanner.buffer.subarray(at, at + BLOCK_BYTES), blocks(block, block + 1));
+    });
+    ok(code === 'none' || (code === 'ERR_CORRUPT' && block === damaged), `code=${code}`);
+  }
 });
 
 for (const hasChecksums of [true, false]) {

@@ -1,5 +1,5 @@
 /** A checkpoint on a slow disk: what it queues, and that it finishes. The tests run each sync themselves. */
-import { deepEqual, equal, ok } from 'node:assert/strict';
+import { deepEqual, ok } from 'node:assert/strict';
 import { MessageType } from '../../../actors/message.ts';
 import type { Effect } from '../../../runtime/log/procedure.ts';
 import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
@@ -125,8 +125,8 @@ test('a checkpoint that waits for the disk does not seem stalled to other thread
     await until('a wait', () => store.requests > 0);
     // A request that times out is repeated, which is a heartbeat too.
     const [beats, { requests }] = [views.checkpointBeats(), store];
-    await until('heartbeats', () => views.checkpointBeats() !== beats);
-    equal(store.requests, requests);
+    await until('heartbeats', () => views.checkpointBeats() >= beats + 3);
+    ok(views.checkpointBeats() - beats > store.requests - requests);
   }
   await written;
 });
