@@ -3,7 +3,7 @@
  * (protocol.md#when-to-checkpoint). One half of the queue is written while the other half fills.
  *
  * Only the checkpoint's own entries count. A writer that saturates the disk always has more than the limit
- * waiting, and would otherwise leave the checkpoint one entry for each of its megabytes.
+ * waiting, so the checkpoint could otherwise append only one entry for each sync.
  */
 import {
   type LogClient,
@@ -24,7 +24,9 @@ export class DiskQueue {
 
   constructor(client: LogClient, entryBytesMax: number) {
     this.#client = client;
-    this.#fullAbove = QUEUED_BYTES_MAX / 2 - entryBytesMax;
+    // A shared store syncs its file at each new segment. More syncs would only prolong the checkpoint.
+    const { appendsLocally } = client.memory.capabilities;
+    this.#fullAbove = appendsLocally ? QUEUED_BYTES_MAX / 2 - entryBytesMax : Infinity;
   }
 
   /** Call AFTER appending an entry. Returns once the queue has room for the next one. */

@@ -143,4 +143,21 @@ test('a thread whose states come too late for a checkpoint appends no further pa
   await checkRetained(writer, position);
 });
 
+test('the heartbeats end before the record, so that the changes after it count', async () => {
+  const tango = await logs.open();
+  const { checkpointer } = viewsOf(tango);
+  const { onCheckpoint, turns } = checkpointer;
+  let [areOver, wereOver] = [(): boolean => false, false];
+  turns.sendHeartbeats = function* (isOver) {
+    areOver = isOver;
+    yield { pauseMs: 0 };
+  };
+  checkpointer.onCheckpoint = (index) => {
+    wereOver = areOver();
+    onCheckpoint.call(checkpointer, index);
+  };
+  await recentChange(tango);
+  ok(wereOver);
+});
+
 test.run();

@@ -28,6 +28,12 @@ export const CHECKPOINT_COST_MUTANTS: readonly Mutant[] = [
     seenBy: [UNFINISHED, 'in progress: values=log'],
   },
   {
+    what: "a heartbeat may follow its checkpoint's record",
+    file: 'runtime/objects/checkpoints/checkpoint-run',
+    edits: [['this.end();', '']],
+    seenBy: [UNFINISHED, 'the heartbeats end'],
+  },
+  {
     what: 'parts are appended after their checkpoint has been replaced',
     file: APPENDER,
     edits: [['!== writer', '< 0']],
