@@ -1,4 +1,4 @@
-/** A thread holds its `workerData` until it exits, so that must not keep the owner's first table in memory. */
+/** The start data of a thread must not keep the owner's first table in memory. */
 import { deepEqual } from 'node:assert/strict';
 import { syncBuiltinESMExports } from 'node:module';
 import threads, { Worker, type WorkerOptions } from 'node:worker_threads';

@@ -1,4 +1,4 @@
-/** Mutants of the rules for what a checkpoint may cost in history, disk queue and memory, with their tests. */
+/** Mutants of the rules for what a checkpoint may cost, each with the test that must catch it. */
 import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const TRIMMER = 'runtime/objects/checkpoints/history-trimmer';
