@@ -7,7 +7,7 @@
  *
  * The checkpointing thread requests the objects for which it has no view. Only the thread that changed such
  * an object last offers its state, so the state is appended only once. This is only an optimization: the
- * checkpointer does not wait long for an answer, and parts that no record lists have no effect.
+ * checkpointer does not wait long for a silent thread, and parts that no record lists have no effect.
  *
  * Benchmark: `tangolog bench checkpoints`, row "set, two threads on separate maps".
  */
@@ -23,7 +23,7 @@ import { type CheckpointContext, StateEncoder } from './state-encoder.ts';
 
 /** The most objects whose states can be requested, because their list has to fit in an entry. */
 const REQUESTED_OBJECTS_MAX = 1000;
-/** How long a thread has to announce an offer, and how long it has to deliver the states. */
+/** How long a thread has to announce an offer, and then to append each part of the states. */
 const RESPONSE_TIMEOUT_MS = 10;
 const DELIVERY_TIMEOUT_MS = 1000;
 const POLL_MS = 0.5;
@@ -69,17 +69,20 @@ export class StateOffers {
     for (let thread = memory.sizes.actorThreads; thread < memory.threads.count; thread++) {
       if (thread !== this.#context.host.thread) pendingThreads.add(thread);
     }
+    let [progress, progressMs] = [0, startMs];
     for (;;) {
-      let isOfferPending = false;
+      let pending = 0;
       for (const thread of pendingThreads) {
         const isAlive = memory.threads.state(thread) === ThreadState.ALIVE;
         const offer = isAlive ? memory.views.offerOf(thread, mark) : NO_STATES;
-        isOfferPending ||= offer === STATES_COMING;
-        if (offer === undefined || offer === STATES_COMING) continue;
+        if (isComing(offer)) pending += offer!;
+        if (offer === undefined || isComing(offer)) continue;
         pendingThreads.delete(thread);
         for (const section of this.#listAt<Section>(offer)) found.set(section.object, section);
       }
-      const endMs = startMs + (isOfferPending ? DELIVERY_TIMEOUT_MS : RESPONSE_TIMEOUT_MS);
+      // On a slow disk, an offer takes long. Writing its states a second time would take even longer.
+      if (pending !== progress) [progress, progressMs] = [pending, context.now()];
+      const endMs = pending < 0 ? progressMs + DELIVERY_TIMEOUT_MS : startMs + RESPONSE_TIMEOUT_MS;
       if (
         found.size === this.#requestedCount ||
         pendingThreads.size === 0 ||
@@ -111,7 +114,7 @@ export class StateOffers {
       this.#encoder.clear();
       this.isOffering = false;
       // If the offer has failed, withdraw it so that the other thread stops waiting.
-      if (views.offerOf(this.#context.host.thread, mark) === STATES_COMING) {
+      if (isComing(views.offerOf(this.#context.host.thread, mark))) {
         views.offer(this.#context.host.thread, mark, NO_STATES);
       }
     };
@@ -123,11 +126,13 @@ export class StateOffers {
     yield* pause(0);
     yield* this.#encoder.encode();
     if (!(yield* this.#encoder.doOptionalBytesFit())) return;
-    const appender = new RecordAppender(this.#context.client, mark + 1);
-    const sections = yield* appender.states(this.#encoder.states, writer);
+    const { client, host } = this.#context;
+    const offer = (value: number): void => client.memory.views.offer(host.thread, mark, value);
+    const appender = new RecordAppender(client, mark + 1);
+    let coming = STATES_COMING;
+    const sections = yield* appender.states(this.#encoder.states, writer, () => offer(--coming));
     const list = yield* this.#appender.parts([encodeValue(sections, LIST_DESCRIPTION)]);
-    if (list.length === 1)
-      this.#context.client.memory.views.offer(this.#context.host.thread, mark, list[0]);
+    if (list.length === 1) offer(list[0]);
   }
 
   /**
@@ -143,4 +148,8 @@ export class StateOffers {
       return [];
     }
   }
+}
+
+function isComing(offer: number | undefined): boolean {
+  return offer !== undefined && offer <= STATES_COMING;
 }

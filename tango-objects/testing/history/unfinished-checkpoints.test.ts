@@ -143,6 +143,37 @@ test('a thread whose states come too late for a checkpoint appends no further pa
   await checkRetained(writer, position);
 });
 
+test('a slow offer of states is not written a second time while it makes progress', async () => {
+  const offering = await logs.open();
+  await load(offering, 'memory');
+  const writer = await logs.attach(offering);
+  const { client } = viewsOf(offering);
+  const append = client.append.bind(client);
+  let parts = 0;
+  client.append = (payload, ...rest) => {
+    const copy = payload.slice();
+    setTimeout(() => {
+      parts++;
+      append(copy, ...rest);
+    }, 2);
+  };
+  const { offers } = viewsOf(writer).checkpointer;
+  const collect = offers.collect.bind(offers);
+  offers.collect = function* (mark) {
+    void offering.sync();
+    while (parts === 0) yield { pauseMs: 1 };
+    // collect() keeps the clock of its first step. On this one, each part takes 600 ms.
+    const own = viewsOf(writer).client;
+    const [{ context }, steps] = [own, collect(mark)];
+    own.context = Object.create(context, { now: { value: () => 600 * parts } });
+    const first = steps.next();
+    own.context = context;
+    return first.done ? first.value : yield* steps;
+  };
+  await writer.checkpoint();
+  ok(parts > 3 && writer.stats().thread.appendedBytes < historyBytes);
+});
+
 test('the heartbeats end before the record, so that the changes after it count', async () => {
   const tango = await logs.open();
   const { checkpointer } = viewsOf(tango);

@@ -40,6 +40,12 @@ export const CHECKPOINT_COST_MUTANTS: readonly Mutant[] = [
     seenBy: [UNFINISHED, 'another thread has replaced'],
   },
   {
+    what: 'an offer of states times out although it makes progress',
+    file: 'runtime/objects/checkpoints/state-offers',
+    edits: [['--coming', 'coming']],
+    seenBy: [UNFINISHED, 'a slow offer'],
+  },
+  {
     what: 'a checkpoint queues all its parts for the disk',
     file: APPENDER,
     edits: [['yield* queue.add(part.bytes.length);', '']],
