@@ -1,5 +1,5 @@
 /** With `cacheBytes`, a checkpoint reads the previous table past the cache, with TableFile.tryRead(). */
-import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
+import { equal, ok, rejects } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { BLOCK_BYTES, rangeOf } from '../../runtime/objects/base/table-bytes.ts';
@@ -45,18 +45,18 @@ test('tryRead() stops at a damaged block, and a scanner never returns its bytes'
   const read = (block: number): Buffer => target.subarray(0, file.tryRead(block, target));
   const blocks = (from: number, to: number): Buffer =>
     intact.subarray(from * BLOCK_BYTES, to * BLOCK_BYTES);
-  deepEqual(read(damaged - 2), blocks(damaged - 2, damaged + 3));
+  ok(read(damaged - 2).equals(blocks(damaged - 2, damaged + 3)));
   flipBit(directory, (bytes) => bytes.indexOf('<400 0>'));
-  deepEqual(read(damaged - 2), blocks(damaged - 2, damaged));
+  ok(read(damaged - 2).equals(blocks(damaged - 2, damaged)));
   equal(read(damaged).length, 0);
-  deepEqual(read(damaged + 1), blocks(damaged + 1, damaged + 6));
+  ok(read(damaged + 1).equals(blocks(damaged + 1, damaged + 6)));
   equal(file.failure, undefined);
   // The log's read may still have an intact copy of the damaged block.
   const scanner = table.source.scan();
   for (const block of [damaged - 2, damaged - 1, damaged]) {
     const code = await codeOf(() => {
       const at = scanner.load(block * BLOCK_BYTES, (block + 1) * BLOCK_BYTES);
-      deepEqual(scanner.buffer.subarray(at, at + BLOCK_BYTES), blocks(block, block + 1));
+      ok(scanner.buffer.subarray(at, at + BLOCK_BYTES).equals(blocks(block, block + 1)));
     });
     ok(code === 'none' || (code === 'ERR_CORRUPT' && block === damaged), `code=${code}`);
   }
