@@ -20,7 +20,7 @@ const OVERHEAD_BYTES = 16 * 1024;
 const logs = new OpenedLogs({ durability: 'later', compaction: false });
 const test = logs.suite("a checkpoint's queue for the disk");
 
-/** A store with one map, whose disk writes only when the checkpoint waits for it, and while the file has to grow. */
+/** A store with one map. Its disk writes only when the checkpoint waits for it, or the file has to grow. */
 class SlowStore implements Disposable {
   /** The number of times that the thread has asked the journal to sync. */
   requests = 0;
