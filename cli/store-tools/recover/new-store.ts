@@ -54,8 +54,11 @@ export class NewStore {
     this.next = this.#trimMark = trimMark;
   }
 
-  /** Copies the surviving positions below `end`. With `dropsCheckpoints`, marks and indexes become junk. */
-  copy(log: SurvivingLog, end: number, dropsCheckpoints: boolean): void {
+  /**
+   * Copies the surviving positions below `end`.
+   * @param interims If given, these positions, and the marks and indexes of full checkpoints, become junk.
+   */
+  copy(log: SurvivingLog, end: number, interims: ReadonlySet<number> | undefined): void {
     const { backpointers } = log.shape;
     for (const batch of log.batches) {
       if (endPositionOf(batch) < this.#trimMark) continue;
@@ -63,7 +66,8 @@ export class NewStore {
         entry: (position, from, at, bytes) => {
           const entry = StoredEntry.at(from, at, backpointers);
           if (entry === undefined || position < this.next) return;
-          if (dropsCheckpoints && entry.streams.includes(CHECKPOINTS_ID)) return;
+          if (interims && (interims.has(position) || entry.streams.includes(CHECKPOINTS_ID)))
+            return;
           this.#fill(position, Absent.JUNK);
           // The new trim mark is lower if objects refer to older values. Other entries stay trimmed.
           if (position < log.trimMark && entry.kind !== layout.EntryKind.OBJECTS)

@@ -9,9 +9,9 @@ import {
   restoreState,
 } from '../../../runtime/objects/base/object-state.ts';
 import { isOfCheckpoint, RecordKind } from '../../../runtime/objects/records/record.ts';
-import type { FoundCheckpoint } from './found-checkpoints.ts';
 import { partialState } from './partial-state.ts';
 import { clipped } from './ranges.ts';
+import type { Remains } from './starting-states.ts';
 import { type Doubts, unlessInvalid } from './state-remains.ts';
 import type { SurvivingLog } from './surviving-log.ts';
 
@@ -32,8 +32,9 @@ interface Part {
 }
 
 /** Returns the states above the newest checkpoint that has an index, in order. */
-export function orphanedStates(log: SurvivingLog, newest?: FoundCheckpoint): OrphanedState[] {
-  const parts = orphanedParts(log, newest?.position ?? -1);
+export function orphanedStates({ log, checkpoints, interims }: Remains): OrphanedState[] {
+  const all = orphanedParts(log, checkpoints[0]?.position ?? -1);
+  const parts = all.filter(({ position }) => !interims.has(position));
   const fullBytes = parts.reduce((most, { bytes }) => Math.max(most, bytes.length), 0);
   const groups: Part[][] = [];
   for (const [i, part] of parts.entries()) {

@@ -82,7 +82,7 @@ export class RebuiltObjects {
   }
 
   #orphaned(): readonly OrphanedState[] {
-    return (this.#orphans ??= orphanedStates(this.#remains.log, this.#remains.checkpoints[0]));
+    return (this.#orphans ??= orphanedStates(this.#remains));
   }
 
   #changesOf(objects: readonly ObjectId[]): Map<ObjectId, Change[]> {

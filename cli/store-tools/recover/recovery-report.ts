@@ -55,6 +55,8 @@ export interface RecoveryReport {
   readonly damagedStreams: readonly number[];
   /** The retained positions of the new store. */
   readonly positions: Range;
+  /** Set if an interim checkpoint was damaged. It is only a cache, so this does not affect `complete`. */
+  readonly interimCheckpointLost?: true;
   /** Set if the locks were reset. All later fencing tokens are above this value. */
   readonly tokensAbove?: number;
 }
@@ -109,6 +111,8 @@ function describeLosses(report: RecoveryReport): string[] {
   return [
     ...describeObjects(report),
     ...report.objects.filter((object) => object.storedIndexesLost).map(describeLostIndexes),
+    !!report.interimCheckpointLost &&
+      'dropped a damaged interim checkpoint: its deltas are only a cache of changes in the log',
     inDoubt.length > 0 &&
       `left out the transactions that may have aborted, at positions ${listOf(inDoubt.map(String))}`,
     entries === 'damaged' && `damaged: entries from log.append are lost${inStreams}`,

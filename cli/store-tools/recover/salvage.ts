@@ -8,7 +8,11 @@
  */
 import { randomInt } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { CHECKPOINTS_ID, DIRECTORY_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
+import {
+  CHECKPOINTS_ID,
+  DIRECTORY_ID,
+  INTERIMS_ID,
+} from '../../../runtime/objects/base/checkpoint-index.ts';
 import { type OpenFile, writeFully } from '../../../runtime/store/files/file-system.ts';
 import type { TolerantFile } from '../../../runtime/store/files/tolerant-file.ts';
 import { BATCH_HEADER_BYTES, BatchReader } from '../../../runtime/store/format/batch.ts';
@@ -20,6 +24,7 @@ import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { findBatches, type LocatedBatch } from './find-batches.ts';
 import { findFlippedBit, UNAMBIGUOUS_BYTES_MAX } from './flipped-bit.ts';
 import { findCheckpoints, readState } from './found-checkpoints.ts';
+import { findInterims } from './found-interims.ts';
 import { findShape } from './lost-header.ts';
 import { NewStore } from './new-store.ts';
 import { clipped, merged, type Range, single } from './ranges.ts';
@@ -81,7 +86,7 @@ export function salvage(source: TolerantFile, target: OpenFile, options: Salvage
   const shape = { ...found, id: randomInt(ID_END) };
   writeFully(target, encodeShape(shape), 0);
   const store = new NewStore({ file: target, shape }, trimMark);
-  store.copy(log, next, rebuilt !== undefined);
+  store.copy(log, next, rebuilt?.interims);
   if (rebuilt?.objects.states.size) store.appendCheckpoint(rebuilt.objects);
   store.end(threads);
 
@@ -127,15 +132,18 @@ function rebuild(
   const { next, endLost, copiesHistory } = plan;
   const checkpoints = findCheckpoints(log);
   const sections = checkpoints.flatMap((checkpoint) => [...checkpoint.sections.values()]);
-  const losses = new StreamLosses(
-    log,
-    sections.flatMap(({ parts }) => parts),
-    endLost,
-  );
+  const interims = findInterims(log);
+  const stateParts = sections.flatMap(({ parts }) => parts);
+  const losses = new StreamLosses(log, [...stateParts, ...interims], endLost);
+  const isLost = (at: number): boolean =>
+    clipped(log.lost, Math.max(at, log.trimMark), at + 1).length > 0;
+  const interimCheckpointLost =
+    [...interims].some(isLost) ||
+    losses.of(INTERIMS_ID, log.trimMark).some(({ isCertain }) => isCertain);
   const firstAppended = firstPositionOf(log, EntryKind.APPLICATION);
   const mayHaveObjects =
     firstAppended === Infinity || firstPositionOf(log, EntryKind.OBJECTS) < Infinity;
-  const objects = new RebuiltObjects({ log, checkpoints, losses }, next, mayHaveObjects);
+  const objects = new RebuiltObjects({ log, checkpoints, interims, losses }, next, mayHaveObjects);
   const { states, changes, directory, tokensAbove } = objects;
   // The history of the objects begins after their last lost change, so that no feed skips a change silently.
   let historyStart = Math.max(
@@ -144,7 +152,11 @@ function rebuild(
     losses.unknown.at(-1)?.end ?? 0,
   );
   for (const { position, streams } of log.unverified.values()) {
-    if (streams.some((stream) => stream >= DIRECTORY_ID && stream !== CHECKPOINTS_ID))
+    if (
+      streams.some(
+        (stream) => stream >= DIRECTORY_ID && stream !== CHECKPOINTS_ID && stream !== INTERIMS_ID,
+      )
+    )
       historyStart = Math.max(historyStart, position + 1);
   }
   let trimMark = Math.min(copiesHistory && !endLost ? historyStart : next, firstAppended);
@@ -165,9 +177,10 @@ function rebuild(
     names: objects.directoryStatus,
     objects: objects.reports,
     ...entries,
+    ...(interimCheckpointLost && { interimCheckpointLost }),
     ...(tokensAbove !== undefined && { tokensAbove }),
   };
-  return { objects, trimMark, leftOut, report };
+  return { objects, interims, trimMark, leftOut, report };
 }
 
 /** Returns the position of the first retained entry of a kind, or Infinity if there is none. */

@@ -16,6 +16,8 @@ import type { SurvivingLog } from './surviving-log.ts';
 export interface Remains {
   readonly log: SurvivingLog;
   readonly checkpoints: readonly FoundCheckpoint[];
+  /** The result of findInterims(). */
+  readonly interims: ReadonlySet<number>;
   readonly losses: StreamLosses;
 }
 

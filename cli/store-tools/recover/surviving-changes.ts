@@ -4,7 +4,7 @@
  * commit is in doubt. Such a commit is left out as a whole, and counts as a loss of the objects that it
  * changes. Applying it could repeat a transaction that had aborted and was run again.
  */
-import { CHECKPOINTS_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
+import { CHECKPOINTS_ID, INTERIMS_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { CheckpointTable } from '../../../runtime/objects/base/checkpoint-table.ts';
 import { CONFLICT_WINDOW } from '../../../runtime/objects/playback/judge.ts';
 import { lowestOf } from '../../../runtime/objects/records/large-record.ts';
@@ -88,7 +88,7 @@ export class SurvivingChanges {
   #takesEffect({ position, records, streams }: StoredEntry, index: number): boolean {
     let record: BatchRecord | undefined = records[index];
     if (record.kind === RecordKind.MARK && isOfCheckpoint(record)) this.#lastMark = position;
-    if (streams.includes(CHECKPOINTS_ID)) return false;
+    if (streams.includes(CHECKPOINTS_ID) || streams.includes(INTERIMS_ID)) return false;
     if (record.kind === RecordKind.LARGE) {
       const lowest = lowestOf(record);
       if (this.#isBelowLimit(lowest, position)) return false;

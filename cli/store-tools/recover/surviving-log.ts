@@ -3,7 +3,11 @@ import { crc32 } from 'node:zlib';
 import { isCheckpointPart } from '../../../actors/stream-checkpoint.ts';
 import { countOf } from '../../../common/binary-search.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { CHECKPOINTS_ID, DIRECTORY_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
+import {
+  CHECKPOINTS_ID,
+  DIRECTORY_ID,
+  INTERIMS_ID,
+} from '../../../runtime/objects/base/checkpoint-index.ts';
 import {
   type BatchRecord,
   decodeRecord,
@@ -255,7 +259,7 @@ function streamsOfRecord(record: BatchRecord, ofEntry: readonly number[]): reado
     case RecordKind.COMMIT:
       return streamsOf(record);
     case RecordKind.PART:
-      return [];
+      return ofEntry.includes(INTERIMS_ID) ? [INTERIMS_ID] : [];
     case RecordKind.LARGE:
       return ofEntry;
     default:

@@ -60,16 +60,16 @@ function observe(object: object, hooks: TableHooks): TableHooks {
     countBytes: (enough) => hooks.countBytes(enough),
     replacedShare: () => hooks.replacedShare(),
     freezeTable: () => hooks.freezeTable(),
-    restoringTable(table, share) {
+    restoringTable(...args) {
       count('restored');
-      return hooks.restoringTable(table, share);
+      return hooks.restoringTable(...args);
     },
     startRebase() {
       const rebase = hooks.startRebase();
       rebasing.set(object, (rebasing.get(object) ?? new Set<object>()).add(rebase));
       return {
-        *onto(table, share) {
-          yield* rebase.onto(table, share);
+        *onto(table, ...rest) {
+          yield* rebase.onto(table, ...rest);
           count(table === undefined ? 'shrunk' : 'rebased');
         },
         cancel() {

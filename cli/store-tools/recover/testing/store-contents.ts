@@ -53,6 +53,7 @@ export function storedContents(directory: string): Contents {
   const remains = {
     log,
     checkpoints: findCheckpoints(log),
+    interims: new Set<number>(),
     losses: new StreamLosses(log, [], false),
   };
   const { directory: names, states, changes } = new RebuiltObjects(remains, log.end, true);

@@ -1,0 +1,240 @@
+/** Tests interim checkpoints with races, deaths, damage and a lack of space. SEED=n chooses the changes. */
+import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
+import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
+import { SEED, someOf } from '../../../shared-memory/testing/amounts.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
+import type { Tango } from '../../tango.ts';
+import { Peer } from '../processes/peer.ts';
+import { cacheBytes, flipBit, leaveSegment, tableViewOf } from '../support/file-tables.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { stalledCheckpoint } from '../support/stalled-checkpoints.ts';
+import { warningsOf } from '../support/warnings.ts';
+import type * as support from './interim-store.ts';
+import {
+  apply,
+  checkpointsDuring,
+  deltasOf,
+  InterimStore,
+  itemsOf,
+  STEPS,
+  settled,
+  stalledInterim,
+  unsavedOf,
+} from './interim-store.ts';
+
+process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
+
+const logs = new OpenedLogs();
+const test = logs.suite(`faults of interim checkpoints, SEED=${SEED}`);
+const SUPPORT = import.meta.url.replace('interim-faults.test', 'interim-store');
+/** No turn of a stalled checkpoint expires during a test. */
+const SHARED = { processes: true, sessionTimeoutMs: 120_000 };
+
+test('of two racing marks, the first wins', async () => {
+  const store = await InterimStore.filled(logs, SHARED);
+  const other = await store.open();
+  const counts = await checkpointsDuring(async () => {
+    const resumeLate = await stalledInterim(store.tango, store.plan(100), 'mark');
+    const resumeFirst = await stalledInterim(other, store.plan(100), 'part');
+    await resumeLate();
+    await resumeFirst();
+  });
+  deepEqual([counts, await deltasOf(store.tango), await deltasOf(other)], [[1, 0], 1, 1]);
+  await store.change(60);
+  for (const tango of [store.tango, other, await store.crashed()]) await store.check(tango);
+});
+
+test('a mark during the full checkpoint of another process is void', async () => {
+  const store = await InterimStore.filled(logs, SHARED);
+  const other = await store.open({ cacheBytes: undefined });
+  const counts = await checkpointsDuring(async () => {
+    const resumeInterim = await stalledInterim(store.tango, store.plan(100), 'mark');
+    const resumeFull = await stalledCheckpoint(other, '.'.repeat(60));
+    await resumeInterim();
+    const { appends } = store.tango.stats().thread;
+    const { compaction, run } = viewsOf(store.tango);
+    await apply(store.tango, store.plan(60));
+    await run(compaction.run());
+    equal(store.tango.stats().thread.appends, appends + 1, 'no further mark is appended');
+    await resumeFull();
+  });
+  equal(counts[1], 1);
+  await until(
+    'the interim checkpoint is written later',
+    async () => (await deltasOf(store.tango)) === 1,
+  );
+  for (const tango of [store.tango, other, await store.crashed()]) await store.check(tango);
+});
+
+for (const step of ['size', 'index'] as const) {
+  test(`a full checkpoint overtakes an interim checkpoint before its ${step}`, async () => {
+    const store = await InterimStore.filled(logs, SHARED);
+    const other = await store.open();
+    const resume = await stalledInterim(store.tango, store.plan(800), step);
+    await other.checkpoint();
+    const { appends } = store.tango.stats().thread;
+    await resume();
+    ok(store.tango.stats().thread.appends <= appends + 2, 'at most one further part is appended');
+    equal(viewsOf(store.tango).client.fileSpace.claimedBytes(), 0);
+    for (const tango of [store.tango, other, await store.crashed()]) {
+      await store.check(tango);
+      equal(await deltasOf(tango), 0);
+    }
+  });
+}
+
+for (const kind of ['thread', 'process'] as const) {
+  for (const step of someOf(STEPS, 2)) {
+    test(`another writer continues after a ${kind} is killed before its ${step}`, async () => {
+      const processes = kind === 'process';
+      const store = await InterimStore.filled(logs, { processes });
+      await store.change(200);
+      const peer = processes
+        ? await logs
+            .addPeer(Peer.inProcess())
+            .open({ directory: logs.directory, processes, cacheBytes })
+        : await logs.attachThread(store.tango);
+      await peer.run(
+        async ({ tango, load }, url, ...args) =>
+          void (await (await load<typeof support>(url)).stalledInterim(tango, ...args)),
+        SUPPORT,
+        store.plan(800),
+        step,
+      );
+      await peer.kill();
+      await store.check();
+      await store.check(await store.crashed());
+      await store.change(60);
+      const restarted = await store.crashed();
+      await store.check(restarted);
+      equal(unsavedOf(restarted).updates, 0);
+    });
+  }
+}
+
+/** Returns a closed store with two deltas. The lower one has the last copy of the text `<damaged>`. */
+async function withMarkedDelta(): Promise<InterimStore> {
+  const store = await InterimStore.filled(logs);
+  const item = { group: 3, text: '<damaged>' };
+  store.model.set(1500, item);
+  const changes = store.plan(800).filter(([key]) => key !== 1500);
+  store.model.set(1500, item);
+  await (await stalledInterim(store.tango, [[1500, item], ...changes], 'index'))();
+  await store.change(60);
+  await store.tango.flush();
+  await leaveSegment(store.tango);
+  // Otherwise `open` would scan the whole log.
+  const { client, run } = viewsOf(store.tango);
+  await run(checkpointStreams(client, 0));
+  await store.tango.close();
+  return store;
+}
+
+for (const text of ['<damaged>', 'splice 1', 'sections']) {
+  test(`a view starts without an interim checkpoint that is damaged at "${text}"`, async () => {
+    const store = await withMarkedDelta();
+    flipBit(logs.directory, (file) => file.lastIndexOf(text));
+    const warnings = await warningsOf('TANGO_STORE_DAMAGED', async () => {
+      store.tango = await store.open();
+      await store.check();
+    });
+    equal(warnings.length, 1);
+    await store.change(60);
+    await store.check();
+    await store.tango.checkpoint();
+    await store.tango.close();
+    await store.check(await store.open({ cacheBytes: undefined }));
+  });
+}
+
+test('without cacheBytes, open reports a damaged delta', async () => {
+  const store = await withMarkedDelta();
+  flipBit(logs.directory, (file) => file.lastIndexOf('<damaged>'));
+  await rejects(store.open({ cacheBytes: undefined }), { code: 'ERR_CORRUPT' });
+});
+
+async function registerAt(tango: Tango, position: number): Promise<unknown> {
+  await tango.sync();
+  const { compaction, run } = viewsOf(tango);
+  await run(compaction.history.trim(() => false));
+  using snapshot = await tango.at(position);
+  return (await snapshot.register('register')).get();
+}
+
+test('an interim checkpoint does not count as history, even if it is unfinished', async () => {
+  // The changes and the positions that the crash skips count about 160 kB, and the delta has about 60 kB.
+  const store = await InterimStore.filled(logs, { historyBytes: 190_000 });
+  const register = await store.tango.register('register');
+  await register.set('old');
+  const position = await store.tango.sync();
+  await register.set('new');
+  await store.tango.checkpoint();
+  await settled(store.tango);
+  const resume = await stalledInterim(store.tango, store.plan(800), 'index');
+  const restarted = await store.crashed({ cacheBytes: undefined }).finally(resume);
+  equal(await registerAt(restarted, position), 'old');
+  equal(await registerAt(store.tango, position), 'old');
+  for (const count of [800, 400]) await store.change(count);
+  await rejects(registerAt(store.tango, position), { code: 'ERR_TRIMMED' });
+});
+
+test('there is no interim checkpoint if the history needs the space', async () => {
+  const logBytes = 4 * 2 ** 20;
+  const store = await InterimStore.filled(logs, { logBytes, historyBytes: logBytes });
+  const [interims] = await checkpointsDuring(async () => {
+    await apply(store.tango, store.plan(100));
+    await store.tango.close();
+  });
+  equal(interims, 0);
+});
+
+test('an interim checkpoint gives up if its states turn out not to fit, and waits for new changes', async () => {
+  const store = await InterimStore.filled(logs);
+  const { budget } = viewsOf(store.tango);
+  const { hasSpaceFor } = budget;
+  // Once the mark has been played, the view is recording its changes for a rebase.
+  budget.hasSpaceFor = () => tableViewOf(store.tango).waiting === undefined;
+  deepEqual(await checkpointsDuring(() => store.change(100)), [0, 0]);
+  budget.hasSpaceFor = hasSpaceFor;
+  await store.change(60);
+  equal(await deltasOf(store.tango), 1);
+  await store.check(await store.crashed());
+});
+
+test('at a quota, interim checkpoints leave the space that overwrites and full checkpoints need', async () => {
+  const store = await InterimStore.filled(logs, { historyBytes: 0 });
+  await store.tango.close();
+  const peer = logs.addPeer(Peer.inProcess(10 * 1024));
+  await peer.open({ directory: logs.directory, cacheBytes, historyBytes: 0 });
+  const [interims, fulls] = await peer.run(
+    async ({ tango, load }, url, rounds) => {
+      const { apply, checkpointsDuring, settled } = await load<typeof support>(url);
+      return checkpointsDuring(async () => {
+        for (const changes of rounds) {
+          // The long value fills the file quickly, and the wait makes an interim checkpoint due.
+          await apply(tango, [[-1, { group: -1, text: '.'.repeat(400_000) }], [-1], ...changes]);
+          await new Promise((resolve) => setTimeout(resolve, 0));
+          await settled(tango);
+        }
+      });
+    },
+    SUPPORT,
+    Array.from({ length: 40 }, () => store.plan(100)),
+  );
+  ok(interims > 0 && fulls > 0, `interims=${interims}, fulls=${fulls}`);
+  await peer.kill();
+  await store.check(await store.open());
+});
+
+test('a change during an interim checkpoint is in the view after its rebase', async () => {
+  const store = await InterimStore.filled(logs);
+  const resume = await stalledInterim(store.tango, store.plan(400), 'size');
+  await store.change(20);
+  await (await itemsOf(store.tango)).clear();
+  store.model.clear();
+  await store.change(10);
+  await resume();
+  for (const tango of [store.tango, await store.crashed()]) await store.check(tango);
+});
+
+test.run();

@@ -1,0 +1,154 @@
+/** Mutants of the rules for interim checkpoints, each with the test that must catch it. */
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
+
+const RUN = 'runtime/objects/checkpoints/interim-run';
+const SCHEDULE = 'runtime/objects/checkpoints/interim-schedule';
+const ELECTION = 'runtime/objects/checkpoints/checkpoint-election';
+const COMPACTION = 'runtime/objects/checkpoints/compaction';
+const IN_LOG = 'runtime/objects/playback/interims-in-log';
+const PLAYBACK = 'runtime/objects/playback/playback';
+const DELTAS = 'tango-objects/testing/interims/deltas';
+const FAULTS = 'tango-objects/testing/interims/interim-faults';
+
+export const INTERIM_MUTANTS: readonly Mutant[] = [
+  {
+    what: 'a process without cacheBytes writes interim checkpoints',
+    file: PLAYBACK,
+    edits: [
+      ['this.usesInterims = this.#cacheBytes !== undefined', 'this.usesInterims = usesCache'],
+    ],
+    seenBy: [DELTAS, 'writes no interim checkpoint'],
+  },
+  {
+    what: 'an interim checkpoint does not wait for its share of time',
+    file: SCHEDULE,
+    edits: [['cost > BYTES_PER_MS_MAX * (nowMs - sinceMs)', 'false']],
+    seenBy: [SCHEDULE],
+  },
+  {
+    what: 'a failed interim checkpoint is repeated at once',
+    file: SCHEDULE,
+    edits: [['writer === client.incarnation &&', 'false &&']],
+    seenBy: [SCHEDULE],
+  },
+  {
+    what: 'the later of two racing interim marks is valid',
+    file: ELECTION,
+    edits: [['[this.#turn, this.#interimTurn]', '[this.#turn]']],
+    seenBy: [FAULTS, 'racing marks'],
+  },
+  {
+    what: 'an interim mark during a full checkpoint is valid',
+    file: ELECTION,
+    edits: [['[this.#turn, this.#interimTurn]', '[this.#interimTurn]']],
+    seenBy: [FAULTS, 'is void'],
+  },
+  {
+    what: 'an overtaken interim checkpoint appends all its parts',
+    file: RUN,
+    edits: [['lastPositionOf(CHECKPOINTS_ID) >= covered', 'tail() < 0']],
+    seenBy: [FAULTS, 'before its size'],
+  },
+  {
+    what: 'an interim checkpoint that has failed retains its claim',
+    file: RUN,
+    edits: [['client.fileSpace.release(claimed);', '']],
+    seenBy: [FAULTS, 'before its size'],
+  },
+  {
+    what: 'a view starts from an interim checkpoint that a full one has overtaken',
+    file: IN_LOG,
+    edits: [['index.full !== full ||', '']],
+    seenBy: [FAULTS, 'overtakes an interim checkpoint before its index'],
+  },
+  {
+    what: 'the interim turn of a dead process lasts',
+    file: ELECTION,
+    edits: [["this.#client.sessionState(writer, 0) !== 'dead'", 'true']],
+    seenBy: [FAULTS, 'a process is killed before its index', { LONG: '1' }],
+  },
+  {
+    what: 'a damaged delta fails its view',
+    file: 'runtime/objects/playback/table-file',
+    edits: [['this.#isInterim &&', 'false &&']],
+    seenBy: [FAULTS, '<damaged>'],
+  },
+  {
+    what: 'a view is reloaded from a delta on a damaged one',
+    file: IN_LOG,
+    edits: [[' && below.every(isIntact)', '']],
+    seenBy: [FAULTS, '<damaged>'],
+  },
+  {
+    what: 'an interim checkpoint counts as history',
+    file: 'runtime/objects/checkpoints/history-trimmer',
+    edits: [['bytes -= size', 'bytes -= 0']],
+    seenBy: [FAULTS, 'as history'],
+  },
+  {
+    what: 'an interim checkpoint uses the space of the history',
+    file: COMPACTION,
+    edits: [['bytes + this.#historySpace', 'bytes']],
+    seenBy: [FAULTS, 'the history needs the space'],
+  },
+  {
+    what: 'the space for an interim checkpoint is checked only by its estimate',
+    file: RUN,
+    edits: [['!hasSpaceFor(bytes) ||', '']],
+    seenBy: [FAULTS, 'not to fit'],
+  },
+  {
+    what: 'the index of an interim checkpoint omits the earlier states',
+    file: RUN,
+    edits: [['[...byObject.values()]', 'written']],
+    seenBy: [DELTAS, 'an omitted view'],
+  },
+  {
+    what: 'the changes of a view that an interim checkpoint omits no longer count',
+    file: 'runtime/objects/base/table-view',
+    edits: [['this.playedBytes += this.#markedBytes;', '']],
+    seenBy: [DELTAS, 'an omitted view'],
+  },
+  {
+    what: 'a view is rebased onto the state of an earlier interim checkpoint',
+    file: 'runtime/objects/views',
+    edits: [['section.covered === covered', 'true']],
+    seenBy: [DELTAS, 'an omitted view'],
+  },
+  {
+    what: 'views start together from the states of different interim checkpoints',
+    file: PLAYBACK,
+    edits: [[' || others.length > 0', '']],
+    seenBy: [DELTAS, 'reloaded together'],
+  },
+  {
+    what: 'a class with a version uses interim checkpoints',
+    file: IN_LOG,
+    edits: [['!version?.own', 'true']],
+    seenBy: [DELTAS, 'a class with a version'],
+  },
+  {
+    what: 'a view has any number of deltas',
+    file: 'tango-objects/tables/table-hooks',
+    edits: [['kept <= DELTAS_MAX &&', '']],
+    seenBy: [DELTAS, 'up to four deltas, and a new view starts from them: processes=false'],
+  },
+  {
+    what: 'the deadlines in deltas are ignored',
+    file: 'tango-objects/tables/table-stack',
+    edits: [['Math.min(...levels.map(({ table }) => table.earliest))', 'NEVER']],
+    seenBy: [DELTAS, 'entries expire'],
+  },
+  {
+    what: 'an index retains the rows that a delta has removed',
+    file: 'tango-objects/indexes/removed-ranks',
+    edits: [['rows.rank(at), true', 'rows.rank(at), false']],
+    seenBy: [DELTAS, 'across a merge'],
+  },
+  {
+    what: 'a delta may be appended after a vacuum',
+    file: RUN,
+    edits: [['new RecordAppender(client, covered)', 'new RecordAppender(client)']],
+    seenBy: [DELTAS, 'after a vacuum'],
+  },
+];
