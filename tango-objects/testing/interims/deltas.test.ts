@@ -50,7 +50,7 @@ class Sum extends TangoObject<number> {
 }
 
 for (const processes of [false, true]) {
-  test(`a view reads up to four deltas, and a new view starts from them: processes=${processes}`, async () => {
+  test(`views read up to four deltas, and start from them: processes=${processes}`, async () => {
     const store = await InterimStore.filled(logs, { processes });
     const reader = await logs.attach(store.tango);
     await itemsOf(reader);

@@ -188,7 +188,7 @@ test('there is no interim checkpoint if the history needs the space', async () =
   equal(interims, 0);
 });
 
-test('an interim checkpoint gives up if its states turn out not to fit, and waits for new changes', async () => {
+test('an interim checkpoint gives up if its states turn out not to fit', async () => {
   const store = await InterimStore.filled(logs);
   const { budget } = viewsOf(store.tango);
   const { hasSpaceFor } = budget;
@@ -201,7 +201,7 @@ test('an interim checkpoint gives up if its states turn out not to fit, and wait
   await store.check(await store.crashed());
 });
 
-test('at a quota, interim checkpoints leave the space that overwrites and full checkpoints need', async () => {
+test('at a quota, interim checkpoints leave space for overwrites and full checkpoints', async () => {
   const store = await InterimStore.filled(logs, { historyBytes: 0 });
   await store.tango.close();
   const peer = logs.addPeer(Peer.inProcess(10 * 1024));

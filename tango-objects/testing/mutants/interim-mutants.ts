@@ -65,7 +65,7 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
     what: 'the interim turn of a dead process lasts',
     file: ELECTION,
     edits: [["this.#client.sessionState(writer, 0) !== 'dead'", 'true']],
-    seenBy: [FAULTS, 'a process is killed before its index', { LONG: '1' }],
+    seenBy: [FAULTS, 'a process is killed before its index'],
   },
   {
     what: 'a damaged delta fails its view',
@@ -131,7 +131,7 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
     what: 'a view has any number of deltas',
     file: 'tango-objects/tables/table-hooks',
     edits: [['kept <= DELTAS_MAX &&', '']],
-    seenBy: [DELTAS, 'up to four deltas, and a new view starts from them: processes=false'],
+    seenBy: [DELTAS, 'and start from them: processes=false'],
   },
   {
     what: 'the deadlines in deltas are ignored',
