@@ -143,10 +143,14 @@ test('views that are reloaded together may have their newest states in different
   const reader = await logs.attach(store.tango);
   const [, seen] = [await itemsOf(reader), await reader.map('counts')];
   await store.change(100);
+  // This change is too small for a delta.
+  const [key] = store.model.keys();
+  store.model.delete(key);
+  await apply(store.tango, [[key]]);
   await Promise.all(Array.from({ length: 100 }, (_, key) => counts.set(key, 1)));
   await saved(store.tango, 'counts');
   await settled(reader);
-  for (const name of ['items', 'counts'])
+  for (const name of ['counts', 'items'])
     tableViewOf(reader, name).file!.onFailure!(new TableLostError(0));
   await store.check(reader);
   deepEqual([...seen], [...counts]);

@@ -1,5 +1,6 @@
 /** Tests interim checkpoints with races, deaths, damage and a lack of space. SEED=n chooses the changes. */
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
+import { recentInterims } from '../../../runtime/objects/playback/interims-in-log.ts';
 import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
 import { SEED, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
@@ -17,6 +18,7 @@ import {
   InterimStore,
   itemsOf,
   STEPS,
+  saved,
   settled,
   stalledInterim,
   unsavedOf,
@@ -47,18 +49,19 @@ test('of two racing marks, the first wins', async () => {
 test('a mark during the full checkpoint of another process is void', async () => {
   const store = await InterimStore.filled(logs, SHARED);
   const other = await store.open({ cacheBytes: undefined });
-  const counts = await checkpointsDuring(async () => {
-    const resumeInterim = await stalledInterim(store.tango, store.plan(100), 'mark');
-    const resumeFull = await stalledCheckpoint(other, '.'.repeat(60));
-    await resumeInterim();
-    const { appends } = store.tango.stats().thread;
-    const { compaction, run } = viewsOf(store.tango);
+  const { checkpointer, compaction, run } = viewsOf(store.tango);
+  const resumeInterim = await stalledInterim(store.tango, store.plan(100), 'mark');
+  const resumeFull = await stalledCheckpoint(other, '.'.repeat(60));
+  try {
+    deepEqual(await checkpointsDuring(resumeInterim), [0, 0]);
     await apply(store.tango, store.plan(60));
+    const { appends } = store.tango.stats().thread;
+    await until('the changes suffice', () => checkpointer.interims.dueBytes(false) > 0);
     await run(compaction.run());
-    equal(store.tango.stats().thread.appends, appends + 1, 'no further mark is appended');
+    equal(store.tango.stats().thread.appends, appends, 'no further mark is appended');
+  } finally {
     await resumeFull();
-  });
-  equal(counts[1], 1);
+  }
   await until(
     'the interim checkpoint is written later',
     async () => (await deltasOf(store.tango)) === 1,
@@ -71,11 +74,13 @@ for (const step of ['size', 'index'] as const) {
     const store = await InterimStore.filled(logs, SHARED);
     const other = await store.open();
     const resume = await stalledInterim(store.tango, store.plan(800), step);
-    await other.checkpoint();
+    const full = await other.checkpoint();
     const { appends } = store.tango.stats().thread;
     await resume();
     ok(store.tango.stats().thread.appends <= appends + 2, 'at most one further part is appended');
-    equal(viewsOf(store.tango).client.fileSpace.claimedBytes(), 0);
+    const { client, playback, run } = viewsOf(store.tango);
+    equal(client.fileSpace.claimedBytes(), 0);
+    equal(await run(recentInterims(client).newest(playback.loader, full, Infinity)), undefined);
     for (const tango of [store.tango, other, await store.crashed()]) {
       await store.check(tango);
       equal(await deltasOf(tango), 0);
@@ -116,10 +121,10 @@ for (const kind of ['thread', 'process'] as const) {
 async function withMarkedDelta(): Promise<InterimStore> {
   const store = await InterimStore.filled(logs);
   const item = { group: 3, text: '<damaged>' };
-  store.model.set(1500, item);
-  const changes = store.plan(800).filter(([key]) => key !== 1500);
-  store.model.set(1500, item);
-  await (await stalledInterim(store.tango, [[1500, item], ...changes], 'index'))();
+  const changes = store.plan(800);
+  store.model.set(-1, item);
+  await apply(store.tango, [...changes, [-1, item]]);
+  await saved(store.tango);
   await store.change(60);
   await store.tango.flush();
   await leaveSegment(store.tango);
@@ -146,6 +151,18 @@ for (const text of ['<damaged>', 'splice 1', 'sections']) {
     await store.check(await store.open({ cacheBytes: undefined }));
   });
 }
+
+test('a view that finds damage in a delta later is reloaded without it', async () => {
+  const store = await withMarkedDelta();
+  store.tango = await store.open();
+  equal(await deltasOf(store.tango), 2);
+  flipBit(logs.directory, (file) => file.lastIndexOf('<damaged>'));
+  const map = await itemsOf(store.tango);
+  const read = (): void => deepEqual(map.get(-1), store.model.get(-1));
+  equal((await warningsOf('TANGO_STORE_DAMAGED', read)).length, 1);
+  equal(await deltasOf(store.tango), 0);
+  await store.check();
+});
 
 test('without cacheBytes, open reports a damaged delta', async () => {
   const store = await withMarkedDelta();
@@ -182,8 +199,14 @@ test('there is no interim checkpoint if the history needs the space', async () =
   const logBytes = 4 * 2 ** 20;
   const store = await InterimStore.filled(logs, { logBytes, historyBytes: logBytes });
   const [interims] = await checkpointsDuring(async () => {
+    const { checkpointer, compaction, run } = viewsOf(store.tango);
     await apply(store.tango, store.plan(100));
-    await store.tango.close();
+    await until(
+      'the changes suffice',
+      () => checkpointer.interims.dueBytes(false) > 0 || compaction.isRunning,
+    );
+    await run(compaction.run());
+    await settled(store.tango);
   });
   equal(interims, 0);
 });

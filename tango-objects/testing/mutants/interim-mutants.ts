@@ -44,6 +44,12 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
     seenBy: [FAULTS, 'is void'],
   },
   {
+    what: 'a thread appends interim marks while another process has the turn',
+    file: COMPACTION,
+    edits: [['checkpointer.turns.allowsInterim(client.incarnation)', 'true']],
+    seenBy: [FAULTS, 'is void'],
+  },
+  {
     what: 'an overtaken interim checkpoint appends all its parts',
     file: RUN,
     edits: [['lastPositionOf(CHECKPOINTS_ID) >= covered', 'tail() < 0']],
@@ -71,13 +77,13 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
     what: 'a damaged delta fails its view',
     file: 'runtime/objects/playback/table-file',
     edits: [['this.#isInterim &&', 'false &&']],
-    seenBy: [FAULTS, '<damaged>'],
+    seenBy: [FAULTS, 'in a delta later'],
   },
   {
-    what: 'a view is reloaded from a delta on a damaged one',
+    what: 'a view is reloaded from a delta that it has found damaged',
     file: IN_LOG,
-    edits: [[' && below.every(isIntact)', '']],
-    seenBy: [FAULTS, '<damaged>'],
+    edits: [['this.#damaged.add(table);', '']],
+    seenBy: [FAULTS, 'in a delta later'],
   },
   {
     what: 'an interim checkpoint counts as history',
