@@ -17,6 +17,7 @@ import {
   deltasOf,
   InterimStore,
   itemsOf,
+  KEYS,
   STEPS,
   saved,
   settled,
@@ -32,33 +33,41 @@ const SUPPORT = import.meta.url.replace('interim-faults.test', 'interim-store');
 /** No turn of a stalled checkpoint expires during a test. */
 const SHARED = { processes: true, sessionTimeoutMs: 120_000 };
 
+/** Makes an interim checkpoint due while another process has the turn. */
+async function checkNoFurtherMark(store: InterimStore): Promise<void> {
+  const { checkpointer, compaction, run } = viewsOf(store.tango);
+  const { appends } = store.tango.stats().thread;
+  await apply(store.tango, store.plan(60));
+  await until('the changes suffice', () => checkpointer.interims.dueBytes(false) > 0);
+  await run(compaction.run());
+  await settled(store.tango);
+  equal(store.tango.stats().thread.appends, appends + 1);
+}
+
 test('of two racing marks, the first wins', async () => {
   const store = await InterimStore.filled(logs, SHARED);
   const other = await store.open();
-  const counts = await checkpointsDuring(async () => {
-    const resumeLate = await stalledInterim(store.tango, store.plan(100), 'mark');
-    const resumeFirst = await stalledInterim(other, store.plan(100), 'part');
-    await resumeLate();
+  const resumeLate = await stalledInterim(store.tango, store.plan(100), 'mark');
+  const resumeFirst = await stalledInterim(other, store.plan(400), 'part');
+  try {
+    deepEqual(await checkpointsDuring(resumeLate), [0, 0]);
+    await checkNoFurtherMark(store);
+  } finally {
     await resumeFirst();
-  });
-  deepEqual([counts, await deltasOf(store.tango), await deltasOf(other)], [[1, 0], 1, 1]);
-  await store.change(60);
+  }
+  await until('both have written a delta', async () => (await deltasOf(store.tango)) === 2);
+  equal(await deltasOf(other), 2);
   for (const tango of [store.tango, other, await store.crashed()]) await store.check(tango);
 });
 
 test('a mark during the full checkpoint of another process is void', async () => {
   const store = await InterimStore.filled(logs, SHARED);
   const other = await store.open({ cacheBytes: undefined });
-  const { checkpointer, compaction, run } = viewsOf(store.tango);
   const resumeInterim = await stalledInterim(store.tango, store.plan(100), 'mark');
   const resumeFull = await stalledCheckpoint(other, '.'.repeat(60));
   try {
     deepEqual(await checkpointsDuring(resumeInterim), [0, 0]);
-    await apply(store.tango, store.plan(60));
-    const { appends } = store.tango.stats().thread;
-    await until('the changes suffice', () => checkpointer.interims.dueBytes(false) > 0);
-    await run(compaction.run());
-    equal(store.tango.stats().thread.appends, appends, 'no further mark is appended');
+    await checkNoFurtherMark(store);
   } finally {
     await resumeFull();
   }
@@ -122,8 +131,10 @@ async function withMarkedDelta(): Promise<InterimStore> {
   const store = await InterimStore.filled(logs);
   const item = { group: 3, text: '<damaged>' };
   const changes = store.plan(800);
-  store.model.set(-1, item);
-  await apply(store.tango, [...changes, [-1, item]]);
+  // Opening a delta reads its first and last blocks, so this entry is in the middle.
+  const key = [...store.model.keys()][KEYS / 2];
+  store.model.set(key, item);
+  await apply(store.tango, [...changes, [key, item]]);
   await saved(store.tango);
   await store.change(60);
   await store.tango.flush();
@@ -158,7 +169,9 @@ test('a view that finds damage in a delta later is reloaded without it', async (
   equal(await deltasOf(store.tango), 2);
   flipBit(logs.directory, (file) => file.lastIndexOf('<damaged>'));
   const map = await itemsOf(store.tango);
-  const read = (): void => deepEqual(map.get(-1), store.model.get(-1));
+  const read = (): void => {
+    for (const [key, item] of store.model) deepEqual(map.get(key), item);
+  };
   equal((await warningsOf('TANGO_STORE_DAMAGED', read)).length, 1);
   equal(await deltasOf(store.tango), 0);
   await store.check();

@@ -47,7 +47,7 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
     what: 'a thread appends interim marks while another process has the turn',
     file: COMPACTION,
     edits: [['checkpointer.turns.allowsInterim(client.incarnation)', 'true']],
-    seenBy: [FAULTS, 'is void'],
+    seenBy: [FAULTS, 'racing marks'],
   },
   {
     what: 'an overtaken interim checkpoint appends all its parts',
