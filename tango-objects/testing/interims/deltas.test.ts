@@ -79,6 +79,29 @@ for (const processes of [false, true]) {
   });
 }
 
+test('close() writes a full checkpoint if a delta would omit many changes of another thread', async () => {
+  const store = await InterimStore.filled(logs);
+  await store.change(400);
+  const other = await logs.attach(store.tango);
+  const map = await other.map('other');
+  for (let key = 0; key < 130; key++) await map.set(key, key);
+  await settled(other);
+  await other.close();
+  equal((await checkpointsDuring(() => store.tango.close()))[1], 1);
+});
+
+test('close() writes a full checkpoint if only that has space', async () => {
+  const store = await InterimStore.filled(logs, { logBytes: 8 * 2 ** 20, historyBytes: 0 });
+  await store.change(400);
+  await store.change(15);
+  const { budget } = viewsOf(store.tango);
+  const needed: number[] = [];
+  const { hasSpaceFor } = budget;
+  // The first question is about the interim checkpoint.
+  budget.hasSpaceFor = (bytes) => needed.push(bytes) > 1 && hasSpaceFor.call(budget, bytes);
+  deepEqual(await checkpointsDuring(() => store.tango.close()), [0, 1]);
+});
+
 test('a process without cacheBytes writes no interim checkpoint', async () => {
   const store = await InterimStore.filled(logs, { cacheBytes: undefined });
   const [interims] = await checkpointsDuring(async () => {

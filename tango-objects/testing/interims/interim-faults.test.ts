@@ -174,6 +174,10 @@ test('a view that finds damage in a delta later is reloaded without it', async (
   };
   equal((await warningsOf('TANGO_STORE_DAMAGED', read)).length, 1);
   equal(await deltasOf(store.tango), 0);
+  const { checkpointer, client, playback, run } = viewsOf(store.tango);
+  const known = recentInterims(client);
+  const index = await run(known.newest(playback.loader, checkpointer.interims.full!, Infinity));
+  ok(known.usable(index).size < index!.sections.length, 'no later view uses the delta');
   await store.check();
 });
 
@@ -204,7 +208,7 @@ test('an interim checkpoint does not count as history, even if it is unfinished'
   const restarted = await store.crashed({ cacheBytes: undefined }).finally(resume);
   equal(await registerAt(restarted, position), 'old');
   equal(await registerAt(store.tango, position), 'old');
-  for (const count of [800, 400]) await store.change(count);
+  for (let round = 0; round < 3; round++) await store.change(1000);
   await rejects(registerAt(store.tango, position), { code: 'ERR_TRIMMED' });
 });
 

@@ -187,16 +187,20 @@ async function round(model: Model, random: Random, directory: string): Promise<s
       directory,
       processes,
       durability: 'later',
-      ...(random.chance(cacheShare) && { cacheBytes }),
+      ...((model.count === 0 || random.chance(cacheShare)) && { cacheBytes }),
       ...(random.chance(0.5) && { historyBytes: 0 }),
     });
-  const tango = await open(model.count === 0 ? 1 : 0.8);
+  const tango = await open(0.8);
   const all = [await openObjects(tango, random)];
   await model.check(all, random);
   all.push(await openObjects(await (processes ? open(0.7) : logs.attach(tango)), random));
-  const end = Math.max(model.count, LOAD) + 500 + random.below(2000);
   const changeSome = (objects: Objects): Promise<unknown> =>
     Promise.all(Array.from({ length: 1 + random.below(40) }, () => model.change(objects)));
+  if (model.count === 0) {
+    while (model.count < LOAD) await changeSome(all[0]);
+    await tango.checkpoint();
+  }
+  const end = model.count + 500 + random.below(2000);
   for (let writer = all[0]; model.count < end; ) {
     await changeSome(writer);
     if (random.chance(1 / 20)) writer = random.pick(all);

@@ -104,6 +104,24 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
     seenBy: [FAULTS, 'not to fit'],
   },
   {
+    what: 'close() writes a delta that omits many changes',
+    file: SCHEDULE,
+    edits: [['OMITTED_ENTRIES_MAX))', 'Infinity))']],
+    seenBy: [DELTAS, 'would omit many changes'],
+  },
+  {
+    what: 'close() overlooks the objects that other threads have created',
+    file: SCHEDULE,
+    edits: [['yield* playback.playTo(client.tail());', '']],
+    seenBy: [DELTAS, 'would omit many changes'],
+  },
+  {
+    what: 'close() prefers a delta that does not fit',
+    file: COMPACTION,
+    edits: [['this.#fitsInterim(checkpointer.interims.dueBytes(true)) &&', '']],
+    seenBy: [DELTAS, 'only that has space'],
+  },
+  {
     what: 'the index of an interim checkpoint omits the earlier states',
     file: RUN,
     edits: [['[...byObject.values()]', 'written']],
