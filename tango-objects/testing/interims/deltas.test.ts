@@ -84,7 +84,7 @@ test('close() writes a full checkpoint if a delta would omit many changes of ano
   await store.change(400);
   const other = await logs.attach(store.tango);
   const map = await other.map('other');
-  for (let key = 0; key < 130; key++) await map.set(key, key);
+  for (let key = 0; key < 130; key++) await map.set(key % 10, '.'.repeat(5000));
   await settled(other);
   await other.close();
   equal((await checkpointsDuring(() => store.tango.close()))[1], 1);

@@ -1,5 +1,7 @@
 /** Tests interim checkpoints with races, deaths, damage and a lack of space. SEED=n chooses the changes. */
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { recentInterims } from '../../../runtime/objects/playback/interims-in-log.ts';
 import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
 import { SEED, someOf } from '../../../shared-memory/testing/amounts.ts';
@@ -126,7 +128,7 @@ for (const kind of ['thread', 'process'] as const) {
   }
 }
 
-/** Returns a closed store with two deltas. The lower one has the last copy of the text `<damaged>`. */
+/** Returns a crashed store with two deltas. The lower one has the last copy of the text `<damaged>`. */
 async function withMarkedDelta(): Promise<InterimStore> {
   const store = await InterimStore.filled(logs);
   const item = { group: 3, text: '<damaged>' };
@@ -142,7 +144,11 @@ async function withMarkedDelta(): Promise<InterimStore> {
   // Otherwise `open` would scan the whole log.
   const { client, run } = viewsOf(store.tango);
   await run(checkpointStreams(client, 0));
+  await settled(store.tango);
+  await store.tango.flush();
+  const file = readFileSync(join(logs.directory, 'log'));
   await store.tango.close();
+  writeFileSync(join(logs.directory, 'log'), file);
   return store;
 }
 
@@ -196,8 +202,8 @@ async function registerAt(tango: Tango, position: number): Promise<unknown> {
 }
 
 test('an interim checkpoint does not count as history, even if it is unfinished', async () => {
-  // The changes and the positions that the crash skips count about 160 kB, and the delta has about 60 kB.
-  const store = await InterimStore.filled(logs, { historyBytes: 190_000 });
+  // The changes and the positions that the crash skips count about 70 kB, and the delta has about 60 kB.
+  const store = await InterimStore.filled(logs, { historyBytes: 102_000, logBytes: 4 * 2 ** 20 });
   const register = await store.tango.register('register');
   await register.set('old');
   const position = await store.tango.sync();
@@ -208,7 +214,7 @@ test('an interim checkpoint does not count as history, even if it is unfinished'
   const restarted = await store.crashed({ cacheBytes: undefined }).finally(resume);
   equal(await registerAt(restarted, position), 'old');
   equal(await registerAt(store.tango, position), 'old');
-  for (let round = 0; round < 3; round++) await store.change(1000);
+  for (let round = 0; round < 4; round++) await store.change(1000);
   await rejects(registerAt(store.tango, position), { code: 'ERR_TRIMMED' });
 });
 
