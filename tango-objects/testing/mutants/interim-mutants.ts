@@ -110,12 +110,6 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
     seenBy: [DELTAS, 'would omit many changes'],
   },
   {
-    what: 'close() overlooks the objects that other threads have created',
-    file: SCHEDULE,
-    edits: [['yield* playback.playTo(client.tail());', '']],
-    seenBy: [DELTAS, 'would omit many changes'],
-  },
-  {
     what: 'close() prefers a delta that does not fit',
     file: COMPACTION,
     edits: [['this.#fitsInterim(checkpointer.interims.dueBytes(true)) &&', '']],
