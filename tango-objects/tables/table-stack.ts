@@ -17,7 +17,7 @@ import { NEVER } from '../collections/versioned-entries.ts';
 import type { EntryTable } from './entry-table.ts';
 import { piecesOf } from './piece-writer.ts';
 import type { NumberedEntries } from './table-access.ts';
-import { entryTableOf, spliceOf } from './table-attachments.ts';
+import { attachmentOf, entryTableOf, FILTER, SPLICE } from './table-attachments.ts';
 import { BLOCK_BITS } from './table-layout.ts';
 import { ViewTable } from './view-table.ts';
 
@@ -65,7 +65,8 @@ export function encodeSplice(numbers: readonly number[], removed: readonly numbe
 function levelOf(table: EntryTable, below?: Level): Level {
   if (below === undefined)
     return { table, numbers: NO_NUMBERS, removed: NO_NUMBERS, size: table.size };
-  const splice = spliceOf(table);
+  table.filter = attachmentOf(table, FILTER);
+  const splice = attachmentOf(table, SPLICE)!;
   const scanner = splice.scan();
   const at = scanner.load(0, splice.length);
   const { buffer, byteOffset } = scanner.buffer;
