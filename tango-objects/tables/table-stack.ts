@@ -80,6 +80,7 @@ export class TableStack extends ViewTable {
   readonly size: number;
   /** Like all bounds of a stack, it includes the deadlines of removed entries. */
   readonly earliest: number;
+  readonly isInFile: boolean;
   /** The results of locate(). Read-only outside this class. */
   level = 0;
   within = 0;
@@ -90,6 +91,7 @@ export class TableStack extends ViewTable {
   constructor(levels: readonly Level[]) {
     super();
     this.levels = levels;
+    this.isInFile = levels[0].table.isInFile;
     this.size = levels[levels.length - 1].size;
     this.earliest = Math.min(...levels.map(({ table }) => table.earliest));
   }

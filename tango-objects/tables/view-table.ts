@@ -10,6 +10,7 @@ import { encodeTableKey } from './table-layout.ts';
 export abstract class ViewTable implements NumberedEntries {
   abstract readonly size: number;
   abstract readonly earliest: number;
+  abstract readonly isInFile: boolean;
   abstract newWindow(): TextWindow;
   abstract findEncoded(key: EncodedBytes): number;
   abstract findSame(other: NumberedEntries, entry: number, likely: number): number;
