@@ -8,6 +8,7 @@ const COMPACTION = 'runtime/objects/checkpoints/compaction';
 const IN_LOG = 'runtime/objects/playback/interims-in-log';
 const PLAYBACK = 'runtime/objects/playback/playback';
 const DELTAS = 'tango-objects/testing/interims/deltas';
+const COSTS = 'tango-objects/testing/interims/delta-costs';
 const FAULTS = 'tango-objects/testing/interims/interim-faults';
 
 export const INTERIM_MUTANTS: readonly Mutant[] = [
@@ -168,5 +169,59 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
     file: RUN,
     edits: [['new RecordAppender(client, covered)', 'new RecordAppender(client)']],
     seenBy: [DELTAS, 'after a vacuum'],
+  },
+  {
+    what: 'a lookup ignores the filters of the deltas',
+    file: 'tango-objects/tables/hash-filter',
+    edits: [['filter.length / 4))) === 0', 'filter.length / 4))) !== 0.5']],
+    seenBy: [COSTS, 'hardly searches'],
+  },
+  {
+    what: 'the filters of the deltas lack their hashes',
+    file: 'tango-objects/tables/hash-filter',
+    edits: [['|= bitsOf(hash)', '= bitsOf(hash)']],
+    seenBy: [COSTS, 'hardly searches'],
+  },
+  {
+    what: 'the filter of a delta distinguishes a Buffer from a Uint8Array',
+    file: 'tango-objects/indexes/value-list',
+    edits: [[' || containsBytes(value)', '']],
+    seenBy: [COSTS, 'of every type'],
+  },
+  {
+    what: 'the filter of a delta distinguishes -0 from 0',
+    file: 'tango-objects/indexes/overlay-index',
+    edits: [["typeof value === 'string' ? value", "typeof value !== 'object' ? value"]],
+    seenBy: [COSTS, 'of every type'],
+  },
+  {
+    what: 'a rebase onto a delta applies overwritten changes',
+    file: 'tango-objects/tables/overlay-rebase',
+    edits: [['old.hasOverwritten(change)', 'false']],
+    seenBy: [COSTS, 'a rebase skips'],
+  },
+  {
+    what: 'a rebase onto a delta skips the last change of a key',
+    file: 'tango-objects/tables/overlay',
+    edits: [['current.start > start', 'current.start >= start']],
+    seenBy: [COSTS, 'a rebase skips'],
+  },
+  {
+    what: 'a rebase onto a delta compares the entry numbers of two tables',
+    file: 'tango-objects/tables/overlay',
+    edits: [['current.page === page &&', '']],
+    seenBy: ['tango-objects/tables/packed-rows', 'counts as overwritten'],
+  },
+  {
+    what: 'each change of a hot key reads the table or a delta',
+    file: 'tango-objects/tables/recent-keys',
+    edits: [['!table.isInFile', 'true']],
+    seenBy: [COSTS, 'reads no block'],
+  },
+  {
+    what: 'the hint for a hot key in a table or a delta is not verified',
+    file: 'tango-objects/tables/recent-keys',
+    edits: [[' && row.hasKey(key)', '']],
+    seenBy: [COSTS, 'reads no block'],
   },
 ];
