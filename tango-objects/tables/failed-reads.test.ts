@@ -173,6 +173,8 @@ test('a read-only log reports an error as such, and its reload restores no expir
     await rejects(openStore({ directory, readOnly: true }), FAILED);
   }
   const reader = await openStore({ directory, readOnly: true });
+  // The lookup of the key -1 may have cached any block, because each table has a random hash seed.
+  tableViewOf(reader.tango).file!.frames.fill(0);
   withoutDisk(() => reader.map.get(300));
   ok(reader.map.size === KEYS.length && !reader.map.has(-1));
 });

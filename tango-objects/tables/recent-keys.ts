@@ -1,6 +1,6 @@
 /**
  * Finds the entry of a key that has been overwritten before, without reading the table. With `cacheBytes`,
- * that read costs more than the rest of playing a change, and most changes of a service are for a few keys.
+ * that read costs more than the rest of playing a `set`, and most changes of a service are for a few keys.
  *
  *   hash of the key ──▶ slot ──▶ entry ──▶ its packed row, which has a copy of the key
  */

@@ -104,7 +104,7 @@ test('a rebase skips the overwritten changes, and applies the others in their or
 });
 
 for (const indexes of [undefined, { n: 'n' } as const]) {
-  test(`a change of an overwritten key reads no block: isShared=${!!indexes}`, async () => {
+  test(`a set of an overwritten key reads no block: isShared=${!!indexes}`, async () => {
     const { tango } = await InterimStore.filled(logs, { compaction: false });
     const map = await tango.map<number, { n: number }>('hot', { indexes });
     const entries = (n: number) =>

@@ -213,7 +213,7 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
     seenBy: ['tango-objects/tables/packed-rows', 'counts as overwritten'],
   },
   {
-    what: 'each change of a hot key reads the table or a delta',
+    what: 'each set of a hot key reads the table or a delta',
     file: 'tango-objects/tables/recent-keys',
     edits: [['!table.isInFile', 'true']],
     seenBy: [COSTS, 'reads no block'],
