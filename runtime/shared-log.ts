@@ -20,6 +20,7 @@ import {
   toPublicEntry,
 } from './log/log-entry.ts';
 import type { OpenState } from './log/open-state.ts';
+import { TrackedAppend } from './log/pending-changes.ts';
 import { type Procedure, unknownIfFailed } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwrittenError } from './log/read.ts';
 import { trimBelow, trimEntry } from './log/requested-trim.ts';
@@ -122,7 +123,9 @@ export class SharedLog {
           resolve(this.#openState.failed(error));
         };
         const completion = this.#host.durableResults?.wrap({ done, failed }) ?? { done, failed };
-        this.#host.client.append(bytes, streams, false, completion);
+        const tracked = new TrackedAppend(this.#host.client.pending, completion);
+        this.#host.client.append(bytes, streams, false, tracked);
+        tracked.begin();
         // Count the append last, in case the call above throws. If the append has already completed, end()
         // has decremented the count, and this restores it.
         pending.count++;
@@ -157,7 +160,7 @@ export class SharedLog {
     const outcome = this.#outcome;
     outcome.begin();
     this.#host.client.append(bytes, streams, false, outcome);
-    this.#host.drive(outcome.isSettled);
+    this.#driveAppend(outcome);
     return this.#openState.runSync(() =>
       this.#host.takeWhenDurable(outcome, this.#host.durableResults),
     );
@@ -199,7 +202,7 @@ export class SharedLog {
     try {
       return this.#openState.runSync(() => {
         many.start();
-        this.#host.drive(outcome.isSettled);
+        this.#driveAppend(outcome);
         return this.#host.takeWhenDurable(outcome, this.#host.durableResults);
       });
     } catch (error) {
@@ -462,11 +465,11 @@ export class SharedLog {
       this.#host.kick();
       many.copyRemaining();
       pending.count++;
+      const tracked = new TrackedAppend(this.#host.client.pending, completion);
       outcome.whenSettled(() =>
-        outcome.error === undefined
-          ? completion.done(many.positions)
-          : completion.failed(outcome.error),
+        outcome.error === undefined ? tracked.done(many.positions) : tracked.failed(outcome.error),
       );
+      tracked.begin();
     });
     try {
       const result = this.#openState.run(
@@ -475,6 +478,18 @@ export class SharedLog {
       return await unlessAborted(result, options.signal, /* isChange */ true);
     } catch (error) {
       throw withProgress(error, many.positions);
+    }
+  }
+
+  /** Blocks until an append has ended. */
+  #driveAppend(outcome: Pick<Deferred<unknown>, 'isSettled' | 'error'>): void {
+    if (outcome.isSettled()) return this.#host.drive(outcome.isSettled);
+    const { pending } = this.#host.client;
+    pending.beginAppend();
+    try {
+      this.#host.drive(outcome.isSettled);
+    } finally {
+      pending.endAppend(outcome.error);
     }
   }
 

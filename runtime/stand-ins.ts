@@ -22,6 +22,8 @@ import type { LogThreadData } from './log-worker.ts';
 const HOUSEKEEPER_DELAY_MS = 50;
 
 export class StandIns implements OwnerStandIns {
+  /** See FileSpace.isFarBehind(). */
+  isFileFarBehind = (): boolean => false;
   readonly #backend: Backend;
   readonly #memory: LogMemory;
   readonly #system: ActorSystem<LogThreadData>;
@@ -105,10 +107,14 @@ export class StandIns implements OwnerStandIns {
     for (const standIn of this.#all) standIn.close();
   }
 
-  /** On a slow disk, leaves the journal's work to its thread, unless that thread cannot be started. */
+  /**
+   * Leaves the journal's work to its thread if the disk is slow or the file has to grow by much, unless that
+   * thread cannot be started.
+   */
   #mayRunJournal(hasMessage: boolean): boolean {
     const { sequencer, journalStats } = this.#memory;
-    if (isDiskFast(this.#memory) || this.#system.hasFailedToStart(this.#journal)) return true;
+    const isQuick = isDiskFast(this.#memory) && !this.isFileFarBehind();
+    if (isQuick || this.#system.hasFailedToStart(this.#journal)) return true;
     // In a store that is only read, the journal's timers find nothing to write.
     const isUnchanged =
       journalStats[JournalStat.SYNCS] === 0 && sequencer.durableMark() >= sequencer.tail();

@@ -2,8 +2,8 @@
  * The free space in a store's file, and the part of it that threads have claimed (runtime/log/file-space.ts).
  *
  *    0 +---------------------------------------------------------------+
- *      | the fields ALLOCATED_END to IS_COMPACTED, 64 bits each        |
- *   64 +---------------------------------------------------------------+
+ *      | the fields ALLOCATED_END to DEFERRED_HEADROOM, 64 bits each   |
+ *   80 +---------------------------------------------------------------+
  *      | the claim of each thread, 32 bits each                        |
  *      +---------------------------------------------------------------+
  */
@@ -13,10 +13,22 @@ import { LONG_BYTES, loadLong, storeLong, WORD_BYTES } from './words.ts';
 const [ALLOCATED_END, CAPACITY] = [0, 1];
 /** 1 + the value of growthBytes(), or 0 if unknown. */
 const GROWTH = 2;
-const [QUOTA_SIZE, CHECKPOINT, OPENED_TOTAL, OPENED_LEFT, IS_COMPACTED] = [3, 4, 5, 6, 7];
-const FIELDS = 8;
+const [QUOTA_SIZE, CHECKPOINT, OPENED_TOTAL, IS_COMPACTED] = [3, 4, 5, 6];
+/** 1 + Deferral.total, or 0 if there is no deferral. */
+const DEFERRED_TOTAL = 7;
+const [DEFERRED_LEFT, DEFERRED_HEADROOM] = [8, 9];
+const FIELDS = 10;
 /** A thread stores 1 + its claim, or 0 if it has never written. A storage unit holds no more than this. */
 const CLAIM_MAX = 2 ** 32 - 2;
+
+/** The state of a file that has returned the space of its next checkpoint (runtime/log/deferred-space.ts). */
+export interface Deferral {
+  /** The value of LogUsage.total() at that time. */
+  readonly total: number;
+  /** The unwritten bytes of the last segment. */
+  readonly left: number;
+  readonly headroomSegments: number;
+}
 
 export function allocateFileUsage(threads: number): SharedArrayBuffer {
   return new SharedArrayBuffer(FIELDS * LONG_BYTES + threads * WORD_BYTES);
@@ -87,14 +99,31 @@ export class FileUsage {
     storeLong(this.#longs, IS_COMPACTED, 1);
   }
 
-  /** Returns LogUsage.total(), and the unwritten bytes of the last segment, when the store was opened. */
-  opened(): { total: number; left: number } {
-    return { total: loadLong(this.#longs, OPENED_TOTAL), left: loadLong(this.#longs, OPENED_LEFT) };
+  /** Returns the value of LogUsage.total() when the store was opened. */
+  openedTotal(): number {
+    return loadLong(this.#longs, OPENED_TOTAL);
   }
 
-  setOpened(total: number, left: number): void {
+  setOpenedTotal(total: number): void {
     storeLong(this.#longs, OPENED_TOTAL, total);
-    storeLong(this.#longs, OPENED_LEFT, left);
+  }
+
+  deferral(): Deferral | undefined {
+    const stored = loadLong(this.#longs, DEFERRED_TOTAL);
+    if (stored === 0) return undefined;
+    const left = loadLong(this.#longs, DEFERRED_LEFT);
+    return { total: stored - 1, left, headroomSegments: loadLong(this.#longs, DEFERRED_HEADROOM) };
+  }
+
+  beginDeferral({ total, left, headroomSegments }: Deferral): void {
+    storeLong(this.#longs, DEFERRED_LEFT, left);
+    storeLong(this.#longs, DEFERRED_HEADROOM, headroomSegments);
+    // Publishes the other two fields; pairs with the first load in deferral().
+    storeLong(this.#longs, DEFERRED_TOTAL, total + 1);
+  }
+
+  endDeferral(): void {
+    storeLong(this.#longs, DEFERRED_TOTAL, 0);
   }
 
   /** Returns the sum of the live threads' claims, with `extraBytes` for each thread that has a claim. */

@@ -32,6 +32,11 @@ export function joinPools(
 export function stopMembers(members: PoolMembers): number[] {
   Atomics.store(members, STOPPED, 1);
   return Array.from({ length: members.length - FIRST_ENTRY }, (_, thread) =>
-    Atomics.load(members, FIRST_ENTRY + thread),
+    memberAt(members, thread),
   ).filter((incarnation) => incarnation !== 0);
+}
+
+/** Returns the incarnation of the last member with this index, or 0 if there was none. */
+export function memberAt(members: PoolMembers, thread: ThreadIndex): number {
+  return Atomics.load(members, FIRST_ENTRY + thread);
 }

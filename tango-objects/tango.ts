@@ -45,6 +45,7 @@ import { TangoNamespace } from './namespace/tango-namespace.ts';
 import { openLock, openMap, openObject, openWithOptions } from './open-object.ts';
 import type { PoolOptions } from './pool/pool-options.ts';
 import { checkPoolOptions } from './pool/pool-options.ts';
+import { settleMembers } from './pool/settle-members.ts';
 import { TangoPool } from './pool/tango-pool.ts';
 import type { TaskModule } from './pool/task-types.ts';
 import { TangoQueue } from './queue/tango-queue.ts';
@@ -84,7 +85,9 @@ export class Tango extends RuntimeTango {
     setClassName(Tango, 'Tango');
   }
 
-  readonly #pools = new Set<Pick<TangoPool, 'maxThreads' | 'stats' | 'close' | 'stopJobs'>>();
+  readonly #pools = new Set<
+    Pick<TangoPool, 'maxThreads' | 'stats' | 'closeWithLog' | 'stopJobs'>
+  >();
   #closing: Promise<void> | undefined;
   /** The threads that were attached when this thread, as the owner, closed the log. Used by migrate(). */
   #threadsAtClose: readonly number[] = [];
@@ -129,8 +132,9 @@ export class Tango extends RuntimeTango {
     const members = createMembers(this.world.client.memory.threads.count);
     const pools = [members, ...this.outerPools()];
     const stop = (): Promise<boolean> => stopPool(this.world, stopMembers(members));
+    const settle = () => settleMembers(this.world.client.memory, members);
     const pool = inRootContext(
-      () => new TangoPool<M>(this.handle, checked, onClosed, { pools, stop }),
+      () => new TangoPool<M>(this.handle, checked, onClosed, { pools, stop, settle }),
     );
     this.#pools.add(pool);
     return pool;
@@ -161,12 +165,14 @@ export class Tango extends RuntimeTango {
    *
    * Jobs that are running in the affected threads are aborted and requeued at once; to let them finish, call
    * {@link TangoJobs.drain} first. The call then closes this thread's pools, whose tasks get five seconds to
-   * finish. After that it rejects new operations with `ERR_CLOSED`, gives the operations in progress up to
-   * five seconds, and releases all resources. The call also waits until changes made with
-   * `durability: 'later'` are on disk, however slow the disk is.
+   * finish. After that it rejects new operations with `ERR_CLOSED`.
    *
-   * @throws `ERR_DISK_FULL` or `ERR_DISK_FAILED` if the last changes could not be written. The log is
-   *   closed anyway.
+   * The call stores every earlier change, awaited or not, however slow the disk is, or rejects. That includes
+   * the changes of this thread's pools and, in the thread that opened the log, of all threads. Other
+   * operations in progress get five seconds. See docs/operations/durability.md#closing.
+   *
+   * @throws `ERR_DISK_FULL`, `ERR_DISK_FAILED`, `ERR_LOG_FULL`, `ERR_TIMEOUT`, `ERR_SEALED`, `ERR_CLUSTER` or
+   *   `ERR_CLOSED` if an earlier change may not be stored. The log is closed anyway.
    */
   override close(): Promise<void> {
     warnOfOptions('tango.close', arguments);
@@ -174,10 +180,15 @@ export class Tango extends RuntimeTango {
     this.#closing ??= inRootContext(async () => {
       // Stop the jobs BEFORE the pools close. Otherwise a job that awaits a pool task would fail and lose
       // an attempt, and a task that awaits work() would use up its five seconds instead of returning.
+      this.world.client.pending.beginClose();
       stopBeforePools(this.world);
       for (const pool of this.#pools) void pool.stopJobs();
-      await Promise.all([...this.#pools].map((pool) => pool.close({ timeoutMs: DRAIN_MS_MAX })));
+      const pools = [...this.#pools].map((pool) => pool.closeWithLog(DRAIN_MS_MAX));
+      await Promise.allSettled(pools);
       await this.#closeLog();
+      // A log in memory has been discarded, together with the changes.
+      const { capabilities, threads } = this.world.client.memory;
+      if (capabilities.outlivesProcess || !threads.closed()) await Promise.all(pools);
     });
     return this.#closing;
   }

@@ -9,6 +9,7 @@ import { AdvisoryLock } from '../../shared-memory/view-table.ts';
 import { clientOfLog } from '../testing/client-of-log.ts';
 import { EntryAppends } from './append-entry.ts';
 import { Deferred } from './deferred.ts';
+import { retainedHeadroom } from './deferred-space.ts';
 import type { SpaceUse } from './file-space.ts';
 import { clientOn, type LogClient } from './log-client.ts';
 import type { Procedure } from './procedure.ts';
@@ -135,19 +136,74 @@ test('log.append leaves the space of the next checkpoint', () => {
   );
 });
 
-test('a large store allocates its checkpoint step by step after it is opened', () => {
-  const { first, memory } = store(Infinity, 1000 * MIB);
-  memory.fileUsage.setOpened(0, MIB);
-  assert.ok(claim(first, 100) && first.space.allocated() < 2 * MIB);
-  memory.usage.add(MIB / 2, 0);
-  assert.ok(claim(first, 100) && first.space.allocated() > 1000 * MIB);
+/** Returns a store that has returned the space of its next checkpoint, with half of its segment left. */
+function deferredStore(checkpointBytes: number, headroomSegments = 0) {
+  const { first, memory } = store(Infinity, checkpointBytes);
+  memory.fileUsage.beginDeferral({ total: 0, left: MIB, headroomSegments });
+  const allocatedAfter = (written: number): number => {
+    memory.usage.add(written - memory.usage.total(), 0);
+    assert.ok(claim(first, 100));
+    return first.space.allocated();
+  };
+  return { first, memory, allocatedAfter };
+}
+
+for (const [checkpointMib, headroom, budget] of [
+  [1000, 0, MIB / 2],
+  [4, 0, MIB / 4],
+  [256, 4, 8 * MIB],
+  [256, 100, 8 * MIB],
+]) {
+  test(`a checkpoint of ${checkpointMib} MiB is deferred within a budget: headroom=${headroom}`, () => {
+    const { allocatedAfter } = deferredStore(checkpointMib * MIB, headroom);
+    assert.ok(allocatedAfter((7 / 16) * budget) < 2 * MIB);
+    assert.ok(allocatedAfter(budget) > checkpointMib * MIB);
+  });
+}
+
+test('nothing is deferred if the disk lacks the space', () => {
+  const { first, memory } = deferredStore(256 * MIB, 4);
+  memory.fileUsage.setGrowthBytes(200 * MIB);
+  assert.equal([claim(first, 100), retainedHeadroom(memory)], [false, 0]);
 });
 
-/** Returns a store with ample space, to which `written` bytes have been added with `durability: 'later'`. */
-function laterStore(written: number, logBytes = Infinity) {
+test('the journal regains deferred space, unless the changes are few', () => {
+  const { first, allocatedAfter } = deferredStore(256 * MIB, 4);
+  const { fileSpace, space } = first;
+  allocatedAfter(MIB / 8);
+  assert.equal(
+    [fileSpace.unrequestedBytes(), fileSpace.isFarBehind()],
+    [space.reserveBytes, false],
+  );
+  allocatedAfter(MIB / 4);
+  assert.ok(fileSpace.unrequestedBytes() > 256 * MIB && fileSpace.isFarBehind());
+});
+
+test('the margins cover the headroom, and the budgets before and after it, twice', () => {
+  const { first } = store(Infinity, 256 * MIB);
+  assert.ok(first.fileSpace.ampleBytes() >= (256 + 2 * (2 + 8 + 2)) * MIB);
+});
+
+test('a run that uses its headroom leaves none, unless it has regained the space', () => {
+  const { memory, allocatedAfter } = deferredStore(256 * MIB, 3);
+  allocatedAfter(1000);
+  assert.is(retainedHeadroom(memory), 3);
+  allocatedAfter(MIB / 2);
+  assert.is(retainedHeadroom(memory), 0);
+  memory.fileUsage.endDeferral();
+  assert.is(retainedHeadroom(memory), 4);
+});
+
+test('a checkpoint regains deferred space before it uses any', () => {
+  const { fileSpace, space } = deferredStore(8 * MIB).first;
+  run(fileSpace.replenish(8 * MIB));
+  assert.ok(space.allocated() > 16 * MIB);
+});
+
+/** Returns a store with ample space, to which `written` bytes have been added. */
+function writtenStore(written: number, logBytes = Infinity) {
   const { first, memory } = store(Infinity, MIB, logBytes);
   const { fileSpace, space } = first;
-  memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 1;
   memory.usage.add(written, 0);
   run(fileSpace.allocate(0));
   const lead = (): number => {
@@ -157,15 +213,15 @@ function laterStore(written: number, logBytes = Infinity) {
   return { first, memory, lead };
 }
 
-test("the lead of the file is what has been written with 'later', up to a segment", () => {
-  assert.equal([laterStore(1000).lead(), laterStore(10 * MIB).lead()], [1000, 2 * MIB]);
-  const { memory, lead } = laterStore(10 * MIB);
-  memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 0;
-  assert.is(lead(), 0);
+test('the lead of the file is what has been written, up to a segment', () => {
+  assert.equal([writtenStore(1000).lead(), writtenStore(10 * MIB).lead()], [1000, 2 * MIB]);
+  const { memory, lead } = writtenStore(10 * MIB);
+  for (const thread of [0, 1]) memory.fileUsage.removeClaim(thread);
+  assert.is(lead(), 0, 'a process that only reads has no lead');
 });
 
 test('the lead does not regain the space that a close or a vacuum uses or returns', () => {
-  const { memory, lead } = laterStore(10 * MIB);
+  const { memory, lead } = writtenStore(10 * MIB);
   memory.views.tryLock(AdvisoryLock.CHECKPOINT, 1, () => true);
   assert.is(lead(), 0);
   memory.views.unlock(AdvisoryLock.CHECKPOINT, 1);
@@ -174,15 +230,15 @@ test('the lead does not regain the space that a close or a vacuum uses or return
 });
 
 test("the lead stays within the free disk space and the file's maximum size", () => {
-  const onFullDisk = laterStore(10 * MIB);
+  const onFullDisk = writtenStore(10 * MIB);
   onFullDisk.memory.fileUsage.setGrowthBytes(MIB);
-  const atLimit = laterStore(10 * MIB, 64 * MIB);
+  const atLimit = writtenStore(10 * MIB, 64 * MIB);
   atLimit.memory.journalStats[JournalStat.FILE_BYTES] = 3 * 64 * MIB;
   assert.equal([onFullDisk.lead(), atLimit.lead()], [0, 0]);
 });
 
 test('a checkpoint keeps the lead', () => {
-  const { fileSpace, space } = laterStore(10 * MIB).first;
+  const { fileSpace, space } = writtenStore(10 * MIB).first;
   run(fileSpace.replenish(MIB));
   assert.is(space.allocated(), fileSpace.ampleBytes() + 3 * MIB);
 });

@@ -16,6 +16,7 @@ import type { Flight } from '../../shared-memory/flight.ts';
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import { AdvisoryLock } from '../../shared-memory/view-table.ts';
+import { headroomMargin, isRegainDue, requiredShare } from './deferred-space.ts';
 import { type LogSpace, OVERSHOOT } from './log-space.ts';
 import { type Procedure, pause } from './procedure.ts';
 
@@ -40,13 +41,11 @@ export type SpaceUse = keyof typeof RESERVE_SHARES;
 export const UNCLAIMED_BYTES_MAX = 64 * 1024;
 /**
  * The margin for the next checkpoint is its own size, up to this many segments. It reveals a quota before the
- * data exceeds checkpointBytesMax(), and covers the changes for which #checkpointBytes() defers allocation.
+ * data exceeds checkpointBytesMax(), and covers the budget of deferred-space.ts.
  */
 const MARGIN_SEGMENTS = 2;
-/** The first change after an open allocates up to this many bytes at once. */
-const IMMEDIATE_BYTES_MAX = 16 * 1024 * 1024;
-/** Space for the batches that opening and closing write, which no thread counts. */
-const UNCOUNTED_BYTES = 4096;
+/** The journal's stand-in adds up to this many segments. For more, it starts a thread (stand-ins.ts). */
+const INLINE_SEGMENTS_MAX = 2;
 /** SegmentWriter.freeBytes() assumes that at most this share of a segment stays unused at its end. */
 const UNUSED_END_SHARE = 1 / 4;
 /** How long a change waits for a hold or a claim to end, or for space to be reclaimed. */
@@ -79,6 +78,8 @@ export class FileSpace {
   #isChangeClaimed = true;
   /** This thread's claim in shared memory, or -1 if it has none. */
   #published = -1;
+  /** The free bytes that this thread is asking for, or 0. */
+  #requested = 0;
   /** The tail at which this thread last had the free space measured exactly. */
   #measuredAt = -1;
   /** When claimOrWait() stops waiting. Consecutive calls share it, so that a queue waits only once. */
@@ -168,29 +169,46 @@ export class FileSpace {
 
   /**
    * Grows the file so that the space is still ample after a checkpoint of `bytes`, if possible. The next
-   * change would otherwise wait for all of that growth. Does nothing unless `bytes` are already allocated.
+   * change would otherwise wait for all of that growth. Does nothing unless `bytes` are already allocated, or
+   * their allocation is only deferred.
    */
   *replenish(bytes: number): Procedure<void> {
     const { space, memory } = this.#client;
-    if (!this.isOn || bytes > space.allocated()) return;
-    const wanted = this.#withLead(bytes + this.ampleBytes());
+    if (!this.isOn || (bytes > space.allocated() && !memory.fileUsage.deferral())) return;
+    const wanted = this.#withLead(bytes + this.#ampleBytes());
     // The end is fixed, so that a steady flow of changes cannot postpone the checkpoint.
     const end = memory.usage.total() + wanted;
-    if (wanted <= space.free()) yield* this.#grow(() => end - memory.usage.total());
+    const remaining = (): number => (memory.threads.closed() ? 0 : end - memory.usage.total());
+    if (wanted <= space.free()) yield* this.#grow(remaining);
   }
 
   /**
-   * Returns the free bytes that the journal allocates without a request, so that ample space stays ample. A
-   * checkpoint allocates for itself, because the file shrinks after that of a close or a vacuum.
+   * Returns the free bytes that the journal allocates without a request: so that ample space stays ample, and
+   * to regain deferred space. A checkpoint allocates for itself, because the file shrinks after the
+   * checkpoint of a close or a vacuum.
    */
   unrequestedBytes(): number {
     const { space, memory } = this.#client;
-    const ample = this.ampleBytes();
+    const ample = this.#ampleBytes();
     const wanted = this.#withLead(ample);
-    const isIdle = memory.views.owner(AdvisoryLock.CHECKPOINT) === 0;
-    const mayLead =
-      isIdle && ample <= space.allocated() && wanted > ample && wanted <= space.free();
-    return mayLead ? wanted : space.reserveBytes;
+    const isIdle = memory.views.owner(AdvisoryLock.CHECKPOINT) === 0 && !memory.threads.closed();
+    const isDue = memory.fileUsage.deferral() ? isRegainDue(memory) : ample <= space.allocated();
+    const hasWriters = this.claimedBytes(1) > 0;
+    const mayGrow = wanted > space.allocated() && wanted <= space.free();
+    return isIdle && isDue && hasWriters && mayGrow ? wanted : space.reserveBytes;
+  }
+
+  /** Whether the file has all the space that changes need, without a deferral. */
+  isComplete(): boolean {
+    return this.#ampleBytes() <= this.#client.space.allocated();
+  }
+
+  /** Whether the file has to grow by so much that it should not happen on the event loop. */
+  isFarBehind(): boolean {
+    const { space, memory } = this.#client;
+    if (!this.isOn) return false;
+    const lacking = Math.max(this.#requested, this.unrequestedBytes()) - space.allocated();
+    return lacking > INLINE_SEGMENTS_MAX * memory.sharedFile.segmentBytes;
   }
 
   /** Checks an accepted entry of `log.append` again, because other processes may have used its space. */
@@ -235,13 +253,7 @@ export class FileSpace {
 
   /** Returns the free bytes with which the space is still ample after a change of `bytes`. */
   ampleBytes(bytes = 0): number {
-    const { space, memory } = this.#client;
-    const checkpoint = this.#checkpointBytes(bytes);
-    const margin = Math.min(checkpoint, MARGIN_SEGMENTS * memory.sharedFile.segmentBytes);
-    // A thread can append this much before it notices that the space is no longer ample.
-    const unclaimed = space.flushBytes + Math.min(UNCLAIMED_BYTES_MAX, memory.sizes.entryBytesMax);
-    const changes = bytes + this.#unusedBytes(bytes) + this.claimedBytes(unclaimed);
-    return changes + this.#withinLimit(checkpoint + margin) + space.reserveBytes;
+    return this.#ampleBytes(bytes, this.#checkpointBytes(bytes));
   }
 
   /**
@@ -261,20 +273,19 @@ export class FileSpace {
   }
 
   /**
-   * Adds a *lead* to `bytes`, and caps them at the file's maximum size. A change with `durability: 'later'`
-   * waits for the disk only if the file lacks space, so the file stays up to a segment ahead of such changes.
+   * Adds a *lead* to `bytes`, and caps them at the file's maximum size. The file stays up to a segment
+   * ahead of the changes, so that neither a change nor a read of that change waits for the file to grow.
    * Benchmark: the p99 of `tangolog bench ycsb --records 1000 --rate 10000 --seconds 8 --durability later`.
    */
   #withLead(bytes: number): number {
     const { space, memory } = this.#client;
     const { journalStats, usage, fileUsage, sharedFile } = memory;
-    const hasLead = journalStats[JournalStat.ACKNOWLEDGED_EARLY] !== 0 && !memory.sizes.isShared;
     // A program that writes little must not grow the file for nothing.
-    const lead = Math.min(usage.total() - fileUsage.opened().total, sharedFile.segmentBytes);
+    const lead = Math.min(usage.total() - fileUsage.openedTotal(), sharedFile.segmentBytes);
     // Go by the file's size, because trimmed entries occupy it until they are reclaimed.
     const growthMax = OVERSHOOT * space.limit - journalStats[JournalStat.FILE_BYTES];
     const max = space.allocated() + (1 - UNUSED_END_SHARE) * growthMax;
-    return Math.min(hasLead ? bytes + lead : bytes, max);
+    return Math.min(bytes + lead, max);
   }
 
   #neededBytes(bytes: number, use: SpaceUse): number {
@@ -296,19 +307,21 @@ export class FileSpace {
     return checkpoint + RESERVE_SHARES[use] * this.#client.space.reserveBytes;
   }
 
-  /**
-   * Returns the space to allocate for the next checkpoint. A store returns that space when it is closed, and
-   * allocating all of it again would delay the first change in proportion to the data. A large store
-   * therefore allocates it step by step, before half of the rest of the current segment is written.
-   */
+  /** Returns the space to allocate for the next checkpoint, before a change of `bytes`. */
   #checkpointBytes(bytes: number): number {
     const { space, memory } = this.#client;
-    const { fileUsage, usage } = memory;
-    const all = fileUsage.checkpointBytes();
-    if (all <= IMMEDIATE_BYTES_MAX || fileUsage.growthBytes() < all) return all;
-    const { total, left } = fileUsage.opened();
-    const written = 2 * (usage.total() - total + space.pending + bytes);
-    return written >= left - UNCOUNTED_BYTES ? all : (all * written) / left;
+    return memory.fileUsage.checkpointBytes() * requiredShare(memory, space.pending + bytes);
+  }
+
+  /** Like ampleBytes(), for the given space of the next checkpoint. By default, none of it is deferred. */
+  #ampleBytes(bytes = 0, checkpoint = this.#client.memory.fileUsage.checkpointBytes()): number {
+    const { space, memory } = this.#client;
+    const marginMax = MARGIN_SEGMENTS * memory.sharedFile.segmentBytes + headroomMargin(memory);
+    const margin = Math.min(checkpoint, marginMax);
+    // A thread can append this much before it notices that the space is no longer ample.
+    const unclaimed = space.flushBytes + Math.min(UNCLAIMED_BYTES_MAX, memory.sizes.entryBytesMax);
+    const changes = bytes + this.#unusedBytes(bytes) + this.claimedBytes(unclaimed);
+    return changes + this.#withinLimit(checkpoint + margin) + space.reserveBytes;
   }
 
   /** Caps the space for a checkpoint, to keep the file within its maximum size (durability.md#sizes). */
@@ -358,7 +371,12 @@ export class FileSpace {
     const mayGrow = (): boolean =>
       wanted() > space.allocated() && memory.fileUsage.growthBytes() > 0 && !this.#isRejecting;
     while (mayGrow()) {
-      yield* this.#client.allocateInFile(Math.ceil(wanted()), deadline);
+      this.#requested = Math.ceil(wanted());
+      try {
+        yield* this.#client.allocateInFile(this.#requested, deadline);
+      } finally {
+        this.#requested = 0;
+      }
       if (mayGrow()) yield* pause(POLL_MS);
     }
   }

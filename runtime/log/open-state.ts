@@ -21,11 +21,14 @@ export class OpenState {
   #delayedErrors = 0;
   readonly #threads: Threads;
   readonly #isReadOnly: boolean;
+  readonly #isStopped: () => boolean;
   #isClosedHere = false;
   #hasOwnerEnded = false;
   #calls = 0;
 
-  constructor(threads: Threads, isReadOnly = false) {
+  /** @param isStopped Whether a closing pool has stopped this thread. See ThreadTable.stop(). */
+  constructor(threads: Threads, isReadOnly = false, isStopped = (): boolean => false) {
+    this.#isStopped = isStopped;
     this.#isReadOnly = isReadOnly;
     this.#threads = threads;
   }
@@ -46,12 +49,12 @@ export class OpenState {
   }
 
   get isOpen(): boolean {
-    return !this.#isClosedHere && !this.#threads.closed();
+    return !this.#isClosedHere && !this.#threads.closed() && !this.#isStopped();
   }
 
   /** Throws ERR_CLOSED if the log is closed. */
   check(): void {
-    if (this.#isClosedHere || this.#threads.closed()) throw this.closedError();
+    if (!this.isOpen) throw this.closedError();
   }
 
   /** Like check(), for a call that changes the log. Throws ERR_READ_ONLY if the log is read-only. */

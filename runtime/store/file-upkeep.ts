@@ -11,7 +11,7 @@ import type { LogAccess } from '../log/log-access.ts';
 import { isFailedSync, isFull } from './files/file-system.ts';
 import type { SegmentWriter } from './format/segment-writer.ts';
 import type { Segments } from './format/segments.ts';
-import { ShrinkSchedule } from './shrinking.ts';
+import { headroomStart, ShrinkSchedule } from './shrinking.ts';
 
 /** How long the free space is cached, and how long the file is not grown after a failed attempt. */
 const CACHE_MS = 100;
@@ -22,6 +22,8 @@ export class FileUpkeep {
   /** How many bytes the file could grow, with the time and the file size at which that was measured. */
   #measured = { bytes: 0, atMs: 0, size: -1 };
   #retryMs = 0;
+  /** The number of segments at the last call of publish(). */
+  #count = 0;
 
   constructor(client: LogAccess) {
     this.#client = client;
@@ -83,6 +85,14 @@ export class FileUpkeep {
       fileUsage.setCapacity((writer.segments.count - 1) * writer.usableSegmentBytes + growth);
     }
     usage.setReclaimedTo(reclaimedTo);
+    this.#updateDeferral(writer);
+  }
+
+  /** Whether the file should grow although no thread has asked for that. */
+  get lacksSpace(): boolean {
+    const { fileSpace, space } = this.#client;
+    const wanted = fileSpace.unrequestedBytes();
+    return wanted > Math.max(space.reserveBytes, space.allocated());
   }
 
   /** Call it regularly. Returns whether to call shrink(). */
@@ -109,6 +119,18 @@ export class FileUpkeep {
       this.#shrinking.failed();
       throw error;
     }
+  }
+
+  /** Defers the space of the next checkpoint if a vacuum, in any process, has returned it. */
+  #updateDeferral({ segments, unwritten: left }: SegmentWriter): void {
+    const { memory, fileSpace } = this.#client;
+    const { fileUsage, usage } = memory;
+    const hasShrunk = segments.count < this.#count;
+    this.#count = segments.count;
+    if (hasShrunk && !fileSpace.isComplete()) {
+      const headroomSegments = Math.max(0, segments.count - headroomStart(segments));
+      fileUsage.beginDeferral({ total: usage.total(), left, headroomSegments });
+    } else if (fileUsage.deferral() && fileSpace.isComplete()) fileUsage.endDeferral();
   }
 
   /** Returns an upper bound for the bytes of the entries that `writer` does not know. */

@@ -46,9 +46,12 @@ export class FileVacuum {
     return true;
   }
 
-  /** Runs one step for the first request. If it throws, the file must be read again. */
-  step(context: ActorContext, writer: SegmentWriter, calls: ShrinkCalls): void {
-    const outcome = this.#step(this.#requests[0], writer, calls);
+  /**
+   * Runs one step for the first request. If it throws, the file must be read again.
+   * @param headroom See runtime/log/deferred-space.ts.
+   */
+  step(context: ActorContext, writer: SegmentWriter, calls: ShrinkCalls, headroom = 0): void {
+    const outcome = this.#step(this.#requests[0], writer, calls, headroom);
     if (outcome !== undefined) this.#answer(context, this.#requests.shift()!, outcome);
   }
 
@@ -58,7 +61,7 @@ export class FileVacuum {
   }
 
   /** Returns the request's outcome, or undefined if it needs more steps. */
-  #step({ type, position }: Request, writer: SegmentWriter, calls: ShrinkCalls) {
+  #step({ type, position }: Request, writer: SegmentWriter, calls: ShrinkCalls, headroom: number) {
     const { used } = writer.segments;
     if (type === MessageType.JOURNAL_SPLIT) {
       if (used[used.length - 1].first >= position) return SlotOutcome.OK;
@@ -67,7 +70,7 @@ export class FileVacuum {
     }
     if (position <= this.#erasedBelow) return SlotOutcome.OK;
     if (used[0].first < position) return STILL_IN_USE;
-    const outcome = (this.#erasure ??= new Erasure()).step(writer, calls);
+    const outcome = (this.#erasure ??= new Erasure()).step(writer, calls, headroom);
     if (outcome === SlotOutcome.OK) this.#erasedBelow = position;
     return outcome;
   }
@@ -84,11 +87,12 @@ export class Erasure {
   #erasedFrom: number | undefined;
 
   /** Runs the next step. Returns OK, STILL_IN_USE or DAMAGED if it was the last. */
-  step(writer: SegmentWriter, calls: ShrinkCalls): number | undefined {
+  step(writer: SegmentWriter, calls: ShrinkCalls, headroom = 0): number | undefined {
     const { segments } = writer;
     if (this.#erasedFrom === undefined) {
-      // Retain only the spare, so that a small file does not end up larger than it was.
-      if (shrinkStep(writer, calls, 1)) this.#erasedFrom = segments.count;
+      // A small file retains only the spare, so that it does not end up larger than it was.
+      if (shrinkStep(writer, calls, headroom > 0 ? undefined : 1, headroom))
+        this.#erasedFrom = segments.count;
       return undefined;
     }
     // Go downwards, the direction in which segments move, so that a move does not evade the erasure.

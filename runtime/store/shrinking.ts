@@ -79,9 +79,20 @@ export function countAtClose(writer: SegmentWriter, reserveBytes: number): numbe
   return Math.min(count, Math.max(highest + 1, usedCount + free));
 }
 
+/** Returns the index of the first segment that counts as headroom (runtime/log/deferred-space.ts). */
+export function headroomStart({ highest, usedCount }: Segments): number {
+  return Math.max(highest + 1, usedCount + FREE_RETAINED);
+}
+
 /** Removes the free segments from the end of a file that is being closed. It moves no segment. */
-export function releaseEnd(writer: SegmentWriter, calls: ShrinkCalls, reserveBytes: number): void {
-  const count = countAtClose(writer, reserveBytes);
+export function releaseEnd(
+  writer: SegmentWriter,
+  calls: ShrinkCalls,
+  reserveBytes: number,
+  headroom = 0,
+): void {
+  const count =
+    headroom > 0 ? headroomStart(writer.segments) + headroom : countAtClose(writer, reserveBytes);
   if (count < writer.segments.count && writer.hasBegunSegment) truncateTo(count, writer, calls);
 }
 

@@ -12,8 +12,10 @@ import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import { dropFromUnits } from '../log/chain.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { trimMissingPrefix } from '../log/trims.ts';
+import { Segments } from './format/segments.ts';
 import type { StoreFile } from './format/store-file.ts';
 import type { StoreContents } from './format/store-scanner.ts';
+import { headroomStart } from './shrinking.ts';
 
 /** How many of the newest bytes stay in memory, so that slightly lagging threads need not read the file. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
@@ -54,7 +56,12 @@ export function openWindow(
   sharedFile.open(file.descriptor ?? -1, shape.id, shape.segmentBytes);
   if (contents.mayHaveTrims) sharedFile.recordTrims(number, mark);
   countBytes(memory, contents);
-  memory.fileUsage.setOpened(memory.usage.total(), shape.segmentBytes - contents.end.offset);
+  const [total, left] = [memory.usage.total(), shape.segmentBytes - contents.end.offset];
+  const segments = new Segments(file, shape.segmentBytes, contents.end.segments);
+  // After a crash, the free segments at the end may be from an unfinished attempt to regain the space.
+  const free = contents.window === 0 ? segments.count - headroomStart(segments) : 0;
+  memory.fileUsage.setOpenedTotal(total);
+  memory.fileUsage.beginDeferral({ total, left, headroomSegments: Math.max(0, free) });
 }
 
 /**

@@ -23,12 +23,17 @@ const LOAD_MS_MAX = 10_000;
  */
 const JOB_GRACE_MS = 1000;
 
-/** Lets a closing pool release the jobs (see jobs/) that its tasks are running through work(). */
+/** Lets a closing pool store its threads' changes, and release the jobs (see jobs/) that they are running. */
 export interface PoolJobs {
   /** The membership tables of this pool and its enclosing pools. Each thread registers in all of them. */
   readonly pools: PoolThreadData['pools'];
   /** Releases the jobs of the pool's threads. Resolves to true if a thread may still be running a job. */
   stop(): Promise<boolean>;
+  /**
+   * Stops the threads that have pending changes, and waits for those changes and for new indexes. Resolves to
+   * the error for close() if a change may be lost.
+   */
+  settle(): Promise<TangoError | undefined>;
 }
 
 type Balancer = NonNullable<ConstructorParameters<typeof Piscina>[0]>['loadBalancer'];

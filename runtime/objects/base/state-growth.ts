@@ -39,6 +39,8 @@ export const NEXT_DEADLINE = Symbol();
 export const DUE_OPERATIONS = Symbol();
 /** @internal */
 export const SESSION_ENDS = Symbol();
+/** @internal */
+export const HAS_ENTRY_KEYS = Symbol();
 
 /**
  * The earlier updates in the same entry that remove data under the same key: their number, and the bytes that
@@ -57,6 +59,7 @@ export interface SizeHooks {
   [NEXT_DEADLINE]?(): number;
   [DUE_OPERATIONS]?(now: number, count: number): [key: unknown, operation: unknown][];
   [SESSION_ENDS]?(): [session: number, operation: unknown][];
+  [HAS_ENTRY_KEYS]?(): boolean;
 }
 
 /**

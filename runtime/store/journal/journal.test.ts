@@ -2,7 +2,6 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EventQueue } from '../../../actors/event-queue.ts';
 import { Message, MessageType } from '../../../actors/message.ts';
-import { JournalStat } from '../../../shared-memory/journal-stats.ts';
 import { Deferred } from '../../log/deferred.ts';
 import { trimPrefix } from '../../log/trims.ts';
 import { clientOfLog } from '../../testing/client-of-log.ts';
@@ -116,10 +115,10 @@ test('grows the file on request, and returns that space when the log is closed',
   assert.is(store.file.size(), size);
 });
 
-test("grows the file ahead of changes with durability: 'later', without a request", () => {
-  const { client, memory, journal, run, append } = sleepingJournal();
+test('grows the file ahead of changes, without a request', () => {
+  const { client, journal, run, append } = sleepingJournal();
   const { fileSpace, space } = client;
-  memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 1;
+  fileSpace.isAmple();
   const position = fileSpace.ampleBytes() + SEGMENT_BYTES;
   journal.receive(Object.assign(new Message(), { type: MessageType.JOURNAL_GROW, position }));
   run(100);

@@ -30,7 +30,6 @@ interface FollowedFile {
   readonly writer: Pick<StoreWriter, 'writeEndMark'>;
   readonly isClosed: boolean;
   readonly hasJoined: boolean;
-  readonly waitingReads: number;
   trySync(): boolean;
   tryRecordProcess(): boolean;
   tryWithLock(action: () => void): boolean;
@@ -193,7 +192,7 @@ export class FileLock {
     const waitedMs = this.#waitedMs();
     if (deadline.passed || waitedMs >= this.#client.times.operationMs)
       throw blockedError(this.#access.processes());
-    if (waitedMs < FROZEN_MS || this.#file.waitingReads === 0) return;
+    if (waitedMs < FROZEN_MS || this.#client.waitingReads === 0) return;
     const nowMs = this.#client.context.now();
     if (nowMs - this.#checkedMs < FROZEN_POLL_MS) return;
     const processes = this.#access.processes();

@@ -35,7 +35,7 @@ import { SharedFileClient } from './shared-file-client.ts';
 import { openStoreAccess, type SharedStoreLocation, type StoreAccess } from './store-access.ts';
 
 /** Negative, to distinguish it from the log client's timers. */
-const [TIMER_SYNC, TIMER_ROUND, TIMER_VACUUM] = [-1, -2, -3];
+const [TIMER_SYNC, TIMER_ROUND, TIMER_VACUUM, TIMER_GROW] = [-1, -2, -3, -4];
 /** The pause between two steps of a vacuum, in which other processes get the write lock. */
 const VACUUM_PAUSE_MS = 2;
 /** The interval between two rounds. It is short enough to flush every change within 100 ms. */
@@ -51,6 +51,8 @@ export class FileMaintainer implements Actor {
   readonly #trims: PendingTrims;
   readonly #space: StoreSpace;
   readonly #requests: RequestHead[] = [];
+  readonly #growthRequests: RequestHead[] = [];
+  #isGrowthScheduled = false;
   readonly #vacuum = new FileVacuum();
   readonly #reply = new Message();
   /** The storage units have dropped every position below this mark. */
@@ -97,6 +99,10 @@ export class FileMaintainer implements Actor {
     const isVacuuming = this.#vacuum.hasRequests;
     if (this.#vacuum.tryAdd(message))
       return isVacuuming ? undefined : this.#client.context.after(0, TIMER_VACUUM);
+    if (type === MessageType.JOURNAL_GROW) {
+      this.#growthRequests.push({ from, to, operation, tenant, epoch, position });
+      return this.#growSoon();
+    }
     if (type !== MessageType.JOURNAL_SYNC) return this.#client.receive(message);
     const count = this.#requests.push({ from, to, operation, tenant, epoch, position });
     // Sync after the messages that are already queued, so that they share the sync.
@@ -107,6 +113,7 @@ export class FileMaintainer implements Actor {
     const { memory, context } = this.#client;
     if (timer >= 0) return this.#client.onTimer(timer);
     if (timer === TIMER_VACUUM) return this.#continueVacuum();
+    if (timer === TIMER_GROW) return this.#grow();
     if (timer === TIMER_ROUND)
       return context.now() < this.#roundMs ? undefined : this.#startRound();
     let outcome: number = SlotOutcome.OK;
@@ -139,6 +146,35 @@ export class FileMaintainer implements Actor {
   release(): void {
     this.#unwatchFile();
     this.#client.arrivals.end();
+  }
+
+  #growSoon(): void {
+    if (!this.#isGrowthScheduled) this.#client.context.after(0, TIMER_GROW);
+    this.#isGrowthScheduled = true;
+  }
+
+  /**
+   * Adds one segment if a request or FileSpace.unrequestedBytes() needs it. Answers all requests: a thread
+   * repeats its request after OK, and otherwise measures and grows the file itself.
+   */
+  #grow(): void {
+    const { context, fileSpace, flight, memory } = this.#client;
+    const requests = this.#growthRequests.splice(0);
+    const bytes = Math.max(fileSpace.unrequestedBytes(), ...requests.map((one) => one.position));
+    this.#isGrowthScheduled = false;
+    let hasGrown = false;
+    try {
+      const mayGrow = !memory.threads.hasStandIn(flight.thread) && !this.#vacuum.hasRequests;
+      if (mayGrow && !this.#file.isClosed && memory.sequencer.rejectReason() === 0)
+        hasGrown =
+          this.#file.trySync() && this.#client.outsideFlight(() => this.#space.tryAdd(bytes));
+    } catch (error) {
+      this.#file.failure(error, 'the upkeep of the store has failed');
+    }
+    const outcome = hasGrown ? SlotOutcome.OK : DISK_FULL;
+    for (const request of requests)
+      context.send(this.#reply.replyTo(request, MessageType.JOURNAL_GROW + 1, outcome));
+    if (hasGrown) this.#growSoon();
   }
 
   #continueVacuum(): void {
@@ -224,6 +260,7 @@ export class FileMaintainer implements Actor {
     // A thread that died with the write lock has left holding() set. Taking and releasing the lock clears it.
     if (client.memory.storeProgress?.holding() !== 0) file.tryWithLock(() => {});
     if (sequencer.rejectReason() === 0) client.outsideFlight(() => this.#space.maintain());
+    if (this.#space.lacksSpace) this.#growSoon();
     this.#checkpointStreams();
     const mark = sequencer.memoryMark();
     if (mark > this.#dropped) yield* dropFromUnits(client, mark);
@@ -325,22 +362,42 @@ class StoreSpace {
     const { cursor } = this.#file;
     const nowMs = this.#client.context.now();
     const before = this.#listed;
-    // Read the marks BEFORE the listing, which counts the segments below both of them as free.
-    const retainedFrom = this.#client.memory.storeProgress?.retainedFrom() ?? 0;
-    const reclaimedTo = Math.min(cursor.last.trimMark, retainedFrom);
+    const reclaimedTo = this.#reclaimedTo();
     const writer = this.#segments();
     if (writer === undefined) return;
     const isIdle = cursor.last.number === this.#measured.number && this.#listed === before;
     if (!isIdle || nowMs >= this.#measured.ms + IDLE_MEASURE_MS) {
       this.#measured = { number: cursor.last.number, ms: nowMs };
-      this.#upkeep.publish(this.#grow(writer), reclaimedTo);
+      this.#upkeep.publish(this.#grow(writer, this.#keptBytes()), reclaimedTo);
     }
     if (this.#upkeep.isShrinkDue(writer)) this.#shrink(this.#upkeep.keptSegments(writer));
+  }
+
+  get lacksSpace(): boolean {
+    return this.#upkeep.lacksSpace;
+  }
+
+  /** Like maintain(), but only adds a segment if fewer than `bytes` are free. Returns whether it did. */
+  tryAdd(bytes: number): boolean {
+    const reclaimedTo = this.#reclaimedTo();
+    const writer = this.#segments();
+    if (writer === undefined) return false;
+    const grown = this.#grow(writer, bytes);
+    // Sync now, so that the next sync of a writer does not have to flush all new segments.
+    if (grown !== writer) this.#file.writer.health.sync();
+    this.#upkeep.publish(grown, reclaimedTo);
+    return grown !== writer;
   }
 
   /** Call before the segments are rearranged. */
   forgetSegments(): void {
     this.#listed = undefined;
+  }
+
+  /** Call it BEFORE the listing, which counts the segments below both marks as free. */
+  #reclaimedTo(): number {
+    const retainedFrom = this.#client.memory.storeProgress?.retainedFrom() ?? 0;
+    return Math.min(this.#file.cursor.last.trimMark, retainedFrom);
   }
 
   /** Returns a writer that lists the segments in use, or undefined if they changed during the listing. */
@@ -366,12 +423,15 @@ class StoreSpace {
    * Keeps the reserve allocated. While this process delays a trim, it also finds out whether the writers
    * have met a quota, at which its pins have to give way (PendingTrims).
    */
-  #grow(writer: SegmentWriter): SegmentWriter {
-    const { segmentBytes } = writer;
+  #keptBytes(): number {
     const { memory, space, fileSpace } = this.#client;
     const delaysTrim = memory.sequencer.trimMark() < this.#file.cursor.last.trimMark;
-    const wanted = delaysTrim ? fileSpace.nearlyFullBytes() : space.reserveBytes;
-    const grow = (): void => this.#access.growTo(writer.bytes + segmentBytes);
+    return delaysTrim ? fileSpace.nearlyFullBytes() : space.reserveBytes;
+  }
+
+  /** Adds a segment if fewer than `wanted` bytes are free. Returns `writer`, or a newer listing. */
+  #grow(writer: SegmentWriter, wanted: number): SegmentWriter {
+    const grow = (): void => this.#access.growTo(writer.bytes + writer.segmentBytes);
     if (!this.#upkeep.tryGrow(writer, wanted, grow)) return writer;
     this.#listed = undefined;
     return this.#segments() ?? writer;

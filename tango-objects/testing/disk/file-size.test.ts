@@ -25,8 +25,8 @@ for (const processes of [false, true]) {
     await tango.close();
     tango = await logs.openWithThreads(options);
     ok(mebibytes() <= 8);
-    // The objects need their checkpoint even if they are not open.
-    await tango.log.append(Buffer.alloc(1));
+    // The objects need their checkpoint even if they are not open. It is deferred for at most 128 KiB.
+    await tango.log.appendMany(Array.from({ length: 4 }, () => Buffer.alloc(32 * 1024)));
     ok(mebibytes() > 8);
     await tango.close();
     ok(mebibytes() <= 8);
@@ -45,7 +45,7 @@ for (const processes of [false, true]) {
   });
 }
 
-test("the file grows ahead of changes with durability: 'later'", async () => {
+test('the file grows ahead of the changes', async () => {
   const tango = await logs.openWithThreads({
     directory: temporaryDirectory(),
     durability: 'later',

@@ -1,0 +1,82 @@
+/**
+ * The drain is the first part of close(). It waits for the earlier changes without a time limit of its own,
+ * and for other operations for a few seconds (protocol.md#close).
+ */
+import type { TangoError } from '../common/tango-error.ts';
+import { JournalStat } from '../shared-memory/journal-stats.ts';
+import { settleThreads } from './log/settle-threads.ts';
+import type { Views } from './objects/views.ts';
+import type { TangoParts } from './tango-handle.ts';
+
+/** The time for operations other than changes and checkpoints. */
+const DRAIN_MS = 5000;
+
+interface Connection {
+  /** Whether the owner has closed or migrated the log, so that pending operations cannot complete. */
+  hasLogEnded(): boolean;
+  hasMultiStepCalls(): boolean;
+}
+
+/**
+ * Sends this thread's queued changes within the call. Resolves to the error for close() if a change of
+ * another thread may be lost.
+ */
+export async function drain(
+  parts: TangoParts,
+  views: Views,
+  { hasLogEnded, hasMultiStepCalls }: Connection,
+): Promise<TangoError | undefined> {
+  const { memory, host, owner } = parts;
+  const { pending } = host.client;
+  const { capabilities, threads, sequencer } = memory;
+  if (pending.beginClose() || host.hasDiskWaiters) requireFlush(parts);
+  views.close();
+  let [isSettled, lost]: [boolean, TangoError | undefined] = [true, undefined];
+  if (owner !== undefined) threads.markClosed();
+  if (owner !== undefined && !hasLogEnded()) {
+    owner.backend.beginClose(views);
+    const others = [...Array(threads.count).keys()].filter(
+      (thread) => thread !== host.thread && threads.pending(thread) !== 0,
+    );
+    isSettled = others.length === 0 || !capabilities.outlivesProcess;
+    if (!isSettled) {
+      requireFlush(parts);
+      void settleThreads(memory, others).then((error) => ([isSettled, lost] = [true, error]));
+    }
+  }
+  const isDone = (): boolean =>
+    isSettled &&
+    !views.calls.isPending &&
+    !hasMultiStepCalls() &&
+    (owner?.backend.isReadyToClose() ?? true);
+  while (!hasLogEnded()) {
+    const beats = memory.views.checkpointBeats();
+    if (await host.drained(DRAIN_MS, isDone)) break;
+    if (!isSettled) continue;
+    // While the disk rejects writes, a change that waits for the disk may never end.
+    if (sequencer.rejectReason() !== 0 || isDiscarded(parts)) break;
+    // Do not cut off a store's checkpoint whose thread is running: its parts would only fill the file.
+    const isAwaited =
+      capabilities.hasDurableMark && (owner !== undefined || views.compaction.isRunning);
+    const hasCheckpoint = isAwaited && beats !== memory.views.checkpointBeats();
+    if (!pending.isAwaited && !host.hasDiskWaiters && !hasCheckpoint) break;
+  }
+  return lost;
+}
+
+/** Returns the error for close() if a change of this thread has failed. Call it AFTER the thread has left. */
+export function lostChangeOf(parts: TangoParts): TangoError | undefined {
+  return isDiscarded(parts) ? undefined : parts.host.client.pending.failure;
+}
+
+/** Whether the log is in memory and is being closed, so that no change can be stored. */
+function isDiscarded({ memory }: TangoParts): boolean {
+  return !memory.capabilities.outlivesProcess && memory.threads.closed();
+}
+
+/** Makes close() reject unless the log becomes durable, as it does after `durability: 'later'`. */
+function requireFlush({ memory, host, owner }: TangoParts): void {
+  if (!memory.capabilities.hasDurableMark) return;
+  host.acknowledgesEarly = true;
+  if (owner !== undefined) memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 1;
+}

@@ -1,0 +1,21 @@
+/** The task module of closing-changes.test.ts and new-indexes.test.ts. */
+import type { Tango } from '../../tango.ts';
+
+const LARGE = 'x'.repeat(3 * 2 ** 20);
+
+export async function openMap(tango: Tango): Promise<void> {
+  await tango.map('map');
+}
+
+/** Makes changes that need a larger file, and never returns. */
+export async function setForEver(tango: Tango, isBlocking: boolean): Promise<never> {
+  const map = await tango.map('map');
+  for (let key = 0; ; key++) {
+    if (isBlocking) map.setSync(`${key}`, LARGE);
+    else await map.set(`${key}`, LARGE);
+  }
+}
+
+export async function query(tango: Tango): Promise<number> {
+  return (await tango.map('users', { indexes: { city: 'city' } })).find('city', 7).length;
+}
