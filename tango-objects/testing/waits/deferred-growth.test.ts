@@ -80,7 +80,8 @@ test('a close and a vacuum leave headroom in a large file, but a crash does not'
   await regain(store);
   await store.reopen();
   seen.push(headroom());
-  deepEqual(seen, [2, 2, 0, 2]);
+  await store.writer.vacuum();
+  deepEqual([...seen, headroom()], [2, 2, 0, 2, 2]);
 });
 
 test.run();
