@@ -37,7 +37,7 @@ async function failureOfClose(
   const code = await failed;
   store.release();
   const failure = await closed;
-  await logs.close().catch(() => logs.close());
+  await store.discard();
   return [code, failure];
 }
 
@@ -103,7 +103,7 @@ test('gives up if the thread of a pending change is blocked', async () => {
   const { client } = await store.otherThread();
   client.pending.setCalls(true);
   equal(await codeAndOutcomeOf(() => store.owner.close()), 'ERR_TIMEOUT unknown');
-  await logs.close().catch(() => {});
+  await store.discard();
 });
 
 test('of a log in memory does not wait for the changes, which it discards', async () => {

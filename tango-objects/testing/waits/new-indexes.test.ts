@@ -31,8 +31,8 @@ test('does not make a change wait for its checkpoint', async () => {
   const store = await withoutIndex();
   const { writer, map } = store;
   await query(writer);
-  map.setSync('a', 1);
   ok(!viewsOf(writer).compaction.isOverdue());
+  await map.set('a', 1);
   await checkStored(store);
 });
 

@@ -100,6 +100,12 @@ export class SlowStore {
     await closed;
   }
 
+  /** Closes all clients, although some of those calls reject. */
+  async discard(): Promise<void> {
+    this.release();
+    await this.logs.close().catch(() => this.owner.close().catch(() => {}));
+  }
+
   /** Closes all clients, and opens the store again. */
   async reopen(): Promise<void> {
     await this.logs.close();

@@ -44,8 +44,9 @@ async function checkRules(wait: Wait, isAttached: boolean, closer: 'writer' | 'o
     await store.closeAndRelease(store[closer]);
     const codes = await Promise.all(outcomes);
     if (closer === 'writer') deepEqual(codes, ['none', 'none']);
-  } finally {
-    store.release();
+  } catch (error) {
+    await store.discard();
+    throw error;
   }
   await store.reopen();
   deepEqual(store.map.getMany(['first', 'second']), [VALUE, VALUE]);
