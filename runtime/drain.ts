@@ -4,6 +4,8 @@
  */
 import type { TangoError } from '../common/tango-error.ts';
 import { JournalStat } from '../shared-memory/journal-stats.ts';
+import { Pending } from '../shared-memory/thread-table-layout.ts';
+import { otherThreadError } from './log/pending-changes.ts';
 import { settleThreads } from './log/settle-threads.ts';
 import type { Views } from './objects/views.ts';
 import type { TangoParts } from './tango-handle.ts';
@@ -29,7 +31,7 @@ export async function drain(
   const { memory, host, owner } = parts;
   const { pending } = host.client;
   const { capabilities, threads, sequencer } = memory;
-  if (pending.beginClose() || host.hasDiskWaiters) requireFlush(parts);
+  watchChanges(parts);
   views.close();
   let [isSettled, lost]: [boolean, TangoError | undefined] = [true, undefined];
   if (owner !== undefined) threads.markClosed();
@@ -39,10 +41,8 @@ export async function drain(
       (thread) => thread !== host.thread && threads.pending(thread) !== 0,
     );
     isSettled = others.length === 0 || !capabilities.outlivesProcess;
-    if (!isSettled) {
-      requireFlush(parts);
+    if (!isSettled)
       void settleThreads(memory, others).then((error) => ([isSettled, lost] = [true, error]));
-    }
   }
   const isDone = (): boolean =>
     isSettled &&
@@ -64,9 +64,11 @@ export async function drain(
   return lost;
 }
 
-/** Returns the error for close() if a change of this thread has failed. Call it AFTER the thread has left. */
+/** Returns the error for close() if a change has failed. Call it AFTER the thread has left. */
 export function lostChangeOf(parts: TangoParts): TangoError | undefined {
-  return isDiscarded(parts) ? undefined : parts.host.client.pending.failure;
+  const { memory, host, owner } = parts;
+  if (isDiscarded(parts)) return undefined;
+  return host.client.pending.failure ?? (owner && otherThreadError(memory.threads.closeFailure()));
 }
 
 /** Whether the log is in memory and is being closed, so that no change can be stored. */
@@ -74,9 +76,19 @@ function isDiscarded({ memory }: TangoParts): boolean {
   return !memory.capabilities.outlivesProcess && memory.threads.closed();
 }
 
-/** Makes close() reject unless the log becomes durable, as it does after `durability: 'later'`. */
-function requireFlush({ memory, host, owner }: TangoParts): void {
-  if (!memory.capabilities.hasDurableMark) return;
+/** From now on, close() rejects if a change that is pending or not durable yet turns out not to be stored. */
+export function watchChanges({ memory, host, owner }: TangoParts): void {
+  const { threads, sequencer, capabilities, journalStats } = memory;
+  let hasChanges = host.client.pending.beginClose() || host.hasDiskWaiters;
+  if (owner !== undefined) {
+    threads.markClosing();
+    for (let thread = 0; thread < threads.count; thread++)
+      hasChanges ||=
+        threads.tenant(thread) > 0 && (threads.pending(thread) & Pending.CHANGES) !== 0;
+    hasChanges ||= sequencer.rejectReason() === 0 && sequencer.durableMark() < sequencer.tail();
+  }
+  if (!hasChanges || !capabilities.hasDurableMark) return;
+  // The last step of close() then checks the durable mark, as it does after `durability: 'later'`.
   host.acknowledgesEarly = true;
-  if (owner !== undefined) memory.journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 1;
+  if (owner !== undefined) journalStats[JournalStat.ACKNOWLEDGED_EARLY] = 1;
 }

@@ -180,7 +180,7 @@ export class Tango extends RuntimeTango {
     this.#closing ??= inRootContext(async () => {
       // Stop the jobs BEFORE the pools close. Otherwise a job that awaits a pool task would fail and lose
       // an attempt, and a task that awaits work() would use up its five seconds instead of returning.
-      this.world.client.pending.beginClose();
+      this.beginClose();
       stopBeforePools(this.world);
       for (const pool of this.#pools) void pool.stopJobs();
       const pools = [...this.#pools].map((pool) => pool.closeWithLog(DRAIN_MS_MAX));

@@ -5,6 +5,7 @@ import type { ThreadTable } from '../../shared-memory/thread-table.ts';
 import type { Completion } from './deferred.ts';
 import { publish } from './events.ts';
 import { memoryError } from './memory-error.ts';
+import type { PendingChanges } from './pending-changes.ts';
 
 /** checkSampled() reads shared memory in one call out of 32. */
 const CHECK_MASK = 31;
@@ -12,6 +13,7 @@ const CLOSED = 'the log is closed';
 const ABANDONED = 'the thread that opened the log has exited; open the log in a long-lived thread';
 
 type Threads = Pick<ThreadTable, 'closed' | 'notice'>;
+type Pending = Pick<PendingChanges, 'isStopped' | 'sawClose'>;
 
 /** The callbacks of whenReported(), by error. */
 const reportCallbacks = new WeakMap<TangoError, () => void>();
@@ -21,14 +23,13 @@ export class OpenState {
   #delayedErrors = 0;
   readonly #threads: Threads;
   readonly #isReadOnly: boolean;
-  readonly #isStopped: () => boolean;
+  readonly #pending: Pending | undefined;
   #isClosedHere = false;
   #hasOwnerEnded = false;
   #calls = 0;
 
-  /** @param isStopped Whether a closing pool has stopped this thread. See ThreadTable.stop(). */
-  constructor(threads: Threads, isReadOnly = false, isStopped = (): boolean => false) {
-    this.#isStopped = isStopped;
+  constructor(threads: Threads, isReadOnly = false, pending?: Pending) {
+    this.#pending = pending;
     this.#isReadOnly = isReadOnly;
     this.#threads = threads;
   }
@@ -49,7 +50,7 @@ export class OpenState {
   }
 
   get isOpen(): boolean {
-    return !this.#isClosedHere && !this.#threads.closed() && !this.#isStopped();
+    return !this.#isClosedHere && !this.#threads.closed() && !this.#pending?.isStopped;
   }
 
   /** Throws ERR_CLOSED if the log is closed. */
@@ -66,6 +67,7 @@ export class OpenState {
   /** Returns the ERR_CLOSED error for a new call, or for a call that closing has failed with `cause`. */
   closedError(cause?: TangoError): TangoError {
     const isAbandoned = this.#hasOwnerEnded && !this.#threads.closed();
+    this.#pending?.sawClose();
     const outcome = cause?.outcome ?? 'not-applied';
     return new TangoError('ERR_CLOSED', isAbandoned ? ABANDONED : CLOSED, { cause, outcome });
   }

@@ -9,7 +9,7 @@ import { Pending } from '../../shared-memory/thread-table-layout.ts';
 import type { Completion } from './deferred.ts';
 
 /** The errors that mean that the log could not store a change. The thread table holds 1 + the index. */
-export const FAILURE_CODES: readonly TangoErrorCode[] = [
+const FAILURE_CODES: readonly TangoErrorCode[] = [
   'ERR_CLOSED',
   'ERR_LOG_FULL',
   'ERR_DISK_FULL',
@@ -22,6 +22,8 @@ export const FAILURE_CODES: readonly TangoErrorCode[] = [
 export class PendingChanges {
   /** The error for close(), if a change that it waits for has failed. Read-only outside this class. */
   failure: TangoError | undefined;
+  /** Called when a call fails with ERR_CLOSED while changes are pending. */
+  onSawClose = (): void => {};
   readonly #threads: ThreadTable;
   readonly #thread: ThreadIndex;
   #hasCalls = false;
@@ -40,6 +42,18 @@ export class PendingChanges {
   /** Whether close() has to wait. After a failure it does not, because each change might time out in turn. */
   get isAwaited(): boolean {
     return this.#isClosing && this.#isPublished && this.failure === undefined;
+  }
+
+  /** Whether a closing pool has stopped this thread. */
+  get isStopped(): boolean {
+    return this.#threads.isStopped(this.#thread);
+  }
+
+  /** Call when a call fails with ERR_CLOSED. If that kills the thread, close() has lost its changes. */
+  sawClose(): void {
+    if (!this.#isPublished) return;
+    this.#threads.setPending(this.#thread, Pending.SAW_CLOSE, true);
+    this.onSawClose();
   }
 
   /** Call it BEFORE close() makes changes of its own, which may fail. Returns whether any are pending. */
@@ -75,13 +89,14 @@ export class PendingChanges {
   /** Call when a change fails, while it still counts as pending. */
   onFailure(error: unknown): void {
     if (!this.#isPublished || this.failure !== undefined || !(error instanceof TangoError)) return;
-    const isStopped = this.#threads.closed() || this.#threads.isStopped(this.#thread);
+    const isStopped = this.#threads.isClosing() || this.isStopped;
     const code = error.code === 'ERR_ACTOR_EXITED' ? 'ERR_CLOSED' : error.code;
     if (!FAILURE_CODES.includes(code) || !(this.#isClosing || isStopped)) return;
     if (this.#isClosing) this.failure = unstoredError(code, error.message, error);
     const isFirst = this.#threads.pending(this.#thread) < Pending.FAILURE;
-    const bits = Pending.FAILURE * (1 + FAILURE_CODES.indexOf(code));
-    if (isFirst) this.#threads.setPending(this.#thread, bits, true);
+    const number = 1 + FAILURE_CODES.indexOf(code);
+    if (isFirst) this.#threads.setPending(this.#thread, Pending.FAILURE * number, true);
+    if (this.#threads.isClosing()) this.#threads.setCloseFailure(number);
   }
 
   /**
@@ -136,6 +151,12 @@ export class TrackedAppend<T> implements Completion<T> {
     if (this.#state === 'pending') this.#pending.endAppend(error);
     this.#state = 'ended';
   }
+}
+
+/** Returns the error for a number from the thread table, or undefined for 0. */
+export function otherThreadError(failure: number): TangoError | undefined {
+  const code = FAILURE_CODES[failure - 1];
+  return code && unstoredError(code, 'it has failed in another thread');
 }
 
 export function unstoredError(

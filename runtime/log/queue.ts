@@ -58,6 +58,11 @@ export class Queue<T> implements Iterable<T> {
       yield next.element;
   }
 
+  /** Returns the last `count` elements, in reverse order. */
+  *newest(count: number): Iterable<T> {
+    for (let node = this.#sentinel.before; count-- > 0; node = node.before) yield node.element;
+  }
+
   #addAfter(before: QueueNode<T>, element: T): QueueNode<T> {
     const node = { element, before, next: before.next, isRemoved: false };
     node.next.before = before.next = node;

@@ -16,6 +16,5 @@ export function settleMembers(
   );
   // A task that continues to make changes would otherwise delay close() without limit.
   for (const thread of busy) threads.stop(thread, memberAt(members, thread));
-  // The stop may make a task's next call kill its thread, through an unhandled rejection.
-  return settleThreads(memory, busy, true);
+  return settleThreads(memory, busy);
 }

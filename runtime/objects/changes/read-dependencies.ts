@@ -7,7 +7,7 @@ import type { ObjectPlayer } from '../base/object-binding.ts';
 import type { ViewsHost } from '../playback/thread-context.ts';
 import { ChangedKeys } from '../records/read-set.ts';
 import { type ObjectRecord, RecordKind, streamOf, type Update } from '../records/record.ts';
-import { encodeKey, type ObjectKey } from '../values/object-key.ts';
+import { encodeKey } from '../values/object-key.ts';
 import type { CallQueue } from './call-queue.ts';
 import type { ChangeBatch } from './change-queue.ts';
 import type { Outbox } from './outbox.ts';
@@ -17,8 +17,16 @@ import type { Outbox } from './outbox.ts';
  * once this many bytes have been queued since the first read of the event-loop tick.
  */
 const TICK_BYTES_MAX = 8 * 1024 * 1024;
-/** Each read inspects the whole call queue, so it waits if the queue is longer than this. */
-const CALLS_MAX = 4096;
+
+/** A summary of the first `count` calls in the queue, which holds as long as `first` is the first of them. */
+interface QueueSummary {
+  readonly first: unknown;
+  readonly changed: ChangedKeys;
+  count: number;
+  bytes: number;
+  /** Whether one of the calls may change anything. */
+  isUnknown: boolean;
+}
 
 export class ReadDependencies {
   readonly #host: ViewsHost;
@@ -26,6 +34,7 @@ export class ReadDependencies {
   readonly #outbox: Outbox;
   /** The keys of the first `count` records of a batch. A queued batch can still grow. */
   readonly #keys = new WeakMap<ChangeBatch, { readonly changed: ChangedKeys; count: number }>();
+  #summary: QueueSummary | undefined;
   /** The queued bytes at the first read of this tick that has not waited. */
   #firstBytes: number | undefined;
 
@@ -37,23 +46,39 @@ export class ReadDependencies {
 
   /** Whether a read of `key`, or of the whole object, may precede the calls that are pending now. */
   mayOvertake(player: ObjectPlayer, key: unknown): boolean {
-    if (!this.#outbox.isStalled || this.#calls.length > CALLS_MAX) return false;
+    if (!this.#outbox.isStalled) {
+      this.#summary = undefined;
+      return false;
+    }
     const entry = key !== undefined && player.hasEntryKeys() ? encodeKey(key) : undefined;
-    let bytes = 0;
+    const queue = this.#summarize();
+    if (queue.isUnknown || queue.changed.affects(player.id, entry)) return false;
+    let { bytes } = queue;
     for (const batch of this.#outbox.batches()) {
       bytes += batch.bytes;
       const hasStream = batch.streams.includes(streamOf(player.id));
       if (hasStream && this.#keysOf(batch).affects(player.id, entry)) return false;
     }
-    const affects = ({ object, keys }: Update): boolean =>
-      object === player.id && mayInclude(keys, entry);
-    for (const { change, scope } of this.#calls) {
-      const updates = change === undefined ? scope?.updates() : updatesOf(change.record);
-      if (updates === undefined || updates.some(affects)) return false;
-    }
     if (this.#firstBytes === undefined) this.#host.inNextTick(() => (this.#firstBytes = undefined));
     this.#firstBytes ??= bytes;
     return bytes - this.#firstBytes <= TICK_BYTES_MAX;
+  }
+
+  /** Inspects only the calls that have been queued since the last read. */
+  #summarize(): QueueSummary {
+    const calls = this.#calls;
+    const { first } = calls;
+    if (this.#summary === undefined || this.#summary.first !== first)
+      this.#summary = { first, changed: new ChangedKeys(), count: 0, bytes: 0, isUnknown: false };
+    const summary = this.#summary;
+    for (const { change, scope } of calls.newest(calls.length - summary.count)) {
+      const updates = change === undefined ? scope?.updates() : updatesOf(change.record);
+      summary.isUnknown ||= updates === undefined;
+      summary.changed.addAll(updates ?? []);
+      for (const { start, end } of updates ?? []) summary.bytes += end - start;
+    }
+    summary.count = calls.length;
+    return summary;
   }
 
   #keysOf(batch: ChangeBatch): ChangedKeys {
@@ -67,9 +92,4 @@ export class ReadDependencies {
 
 function updatesOf(record: ObjectRecord): readonly Update[] {
   return record.kind === RecordKind.UPDATE ? [record] : record.updates;
-}
-
-/** No keys, like an undefined key, stand for the whole object. */
-function mayInclude(keys: readonly ObjectKey[], key: ObjectKey | undefined): boolean {
-  return key === undefined || keys.length === 0 || keys.includes(key);
 }

@@ -17,7 +17,7 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a read passes a change that does not wait for space or the disk',
     file: DEPENDENCIES,
-    edits: [['!this.#outbox.isStalled ||', '']],
+    edits: [['!this.#outbox.isStalled', 'false']],
     seenBy: [READS, 'completes the changes of other keys'],
   },
   {
@@ -35,7 +35,7 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a read misses a change in the call queue',
     file: DEPENDENCIES,
-    edits: [['updates.some(affects)', 'false']],
+    edits: [['queue.changed.affects(player.id, entry)', 'false']],
     seenBy: [READS, 'queued behind such a transaction'],
   },
   {
@@ -83,7 +83,7 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'close() resolves although the sync of a change has failed',
     file: DRAIN,
-    edits: [['pending.beginClose() || host.hasDiskWaiters', 'pending.beginClose() && false']],
+    edits: [['!hasChanges ||', 'true ||']],
     seenBy: [CLOSING, 'the sync of an earlier change'],
   },
   {

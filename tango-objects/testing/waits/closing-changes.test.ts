@@ -69,6 +69,33 @@ test('rejects if the sync of an earlier change fails', async () => {
   deepEqual(await codes, ['ERR_DISK_FAILED', 'ERR_DISK_FAILED unknown']);
 });
 
+for (const isAttached of [false, true])
+  test(`rejects if a change fails while a pool closes: isAttached=${isAttached}`, async () => {
+    const store = await timingOut(isAttached);
+    const pool = store.owner.pool({ module, minThreads: 0 });
+    const failed = outcomeOf(store.map.set('key', 1));
+    const closeWithLog = pool.closeWithLog.bind(pool);
+    const { client, host } = store.views;
+    pool.closeWithLog = async (ms) => {
+      await failed;
+      if (isAttached) client.memory.threads.markExited(host.thread, client.incarnation);
+      await closeWithLog(ms);
+    };
+    deepEqual(await failureOfClose(store, 'owner', failed), ['ERR_TIMEOUT', 'ERR_TIMEOUT unknown']);
+  });
+
+for (const sawClose of [false, true])
+  test(`rejects for a thread that exits only if it has seen the close: ${sawClose}`, async () => {
+    const store = await new SlowStore(logs).open();
+    const { client, host } = await store.otherThread();
+    client.pending.setCalls(true);
+    const closed = outcomeOf(store.owner.close());
+    if (sawClose) client.pending.sawClose();
+    client.memory.threads.markExited(host.thread, client.incarnation);
+    equal(await closed, sawClose ? 'ERR_CLOSED' : 'none');
+    await store.discard();
+  });
+
 test('resolves after a change has failed before it, and if a change is rejected on its merits', async () => {
   const store = await timingOut(false);
   equal(await outcomeOf(store.map.set('key', 1)), 'ERR_TIMEOUT');
@@ -130,6 +157,8 @@ for (const isBlocking of [false, true])
       'the thread is stopped',
       () => threads.isStopped(thread) || !threads.tenant(thread),
     );
+    const sawClose = () => (threads.pending(thread) & Pending.SAW_CLOSE) !== 0;
+    await until('a call has failed', () => isBlocking || sawClose() || !threads.tenant(thread));
     store.release();
     await closed;
     equal(await outcome, 'ERR_CLOSED');

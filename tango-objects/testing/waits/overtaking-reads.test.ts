@@ -61,6 +61,15 @@ const CASES: readonly (readonly [name: string, result: unknown, waits: boolean, 
     ],
   ],
   [
+    'a key beside a long queue of calls',
+    1,
+    false,
+    async ({ map }) => [
+      () => Promise.all([map.delete('a'), ...Array.from({ length: 5000 }, () => map.set('b', 1))]),
+      () => map.get('other'),
+    ],
+  ],
+  [
     'another object as a whole',
     0,
     false,

@@ -10,6 +10,8 @@ export async function openMap(tango: Tango): Promise<void> {
 /** Makes changes that need a larger file, and never returns. */
 export async function setForEver(tango: Tango, isBlocking: boolean): Promise<never> {
   const map = await tango.map('map');
+  // This throws once the thread is stopped.
+  setInterval(() => tango.log.tailSync(), 1);
   for (let key = 0; ; key++) {
     if (isBlocking) map.setSync(`${key}`, LARGE);
     else await map.set(`${key}`, LARGE);
