@@ -134,7 +134,7 @@ test('gives up if the thread of a pending change is blocked', async () => {
 });
 
 test('of a log in memory does not wait for the changes, which it discards', async () => {
-  const tango = await logs.open();
+  const tango = await logs.openWithThreads();
   for (const one of [tango, await logs.attach(tango)]) viewsOf(one).client.pending.setCalls(true);
   shortenDrain(tango);
   await tango.close();
