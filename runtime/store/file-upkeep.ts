@@ -127,10 +127,13 @@ export class FileUpkeep {
     const { fileUsage, usage } = memory;
     const hasShrunk = segments.count < this.#count;
     this.#count = segments.count;
-    if (hasShrunk && !fileSpace.isComplete()) {
+    // Each thread of a shared store notices the same vacuum, and must not renew the budget.
+    if (fileUsage.deferral() !== undefined) {
+      if (fileSpace.isComplete()) fileUsage.endDeferral();
+    } else if (hasShrunk && !fileSpace.isComplete()) {
       const headroomSegments = Math.max(0, segments.count - headroomStart(segments));
       fileUsage.beginDeferral({ total: usage.total(), left, headroomSegments });
-    } else if (fileUsage.deferral() && fileSpace.isComplete()) fileUsage.endDeferral();
+    }
   }
 
   /** Returns an upper bound for the bytes of the entries that `writer` does not know. */

@@ -91,6 +91,8 @@ for (const sawClose of [false, true])
     client.pending.setCalls(true);
     const closed = outcomeOf(store.owner.close());
     if (sawClose) client.pending.sawClose();
+    // A thread that has exited does not leave the log.
+    client.pending.leave = () => {};
     client.memory.threads.markExited(host.thread, client.incarnation);
     equal(await closed, sawClose ? 'ERR_CLOSED' : 'none');
     await store.discard();
