@@ -31,9 +31,33 @@ export function wineSuite(names: RegExp): Suite {
   const { WINDOWS_NODE } = process.env;
   const wine = suite('Windows under Wine');
   const define = WINDOWS_NODE === undefined ? wine.skip : wine;
-  for (const [name, test] of Object.entries(testsOn(wineSystem(WINDOWS_NODE ?? ''))))
-    if (names.test(name)) define(name, test);
+  const system = wineSystem(WINDOWS_NODE ?? '');
+  const tests = {
+    'has the preloader of Wine': () => startWithLargeHeaps(system),
+    ...testsOn(system),
+  };
+  for (const [name, test] of Object.entries(tests)) if (names.test(name)) define(name, test);
   return wine;
+}
+
+/**
+ * Linux puts the heap of a process at a random address. Unless Wine's preloader has reserved the page at
+ * 0x7ffe0000, the heap can cover it, and the start fails with `spawn UNKNOWN`. That is rare enough to look
+ * like a fault of another test. With a heap of 64 MiB, it happens in about one start of 25.
+ */
+async function startWithLargeHeaps(system: System): Promise<void> {
+  using project = new Project((scratch) => {
+    const { command, env } = system(scratch);
+    return { command, env: { ...env, MALLOC_TOP_PAD_: `${64 << 20}` } };
+  });
+  project.write(
+    'starts.cjs',
+    `const { spawnSync } = require('node:child_process');
+    let started = 0;
+    while (started < 100 && spawnSync('hostname', { stdio: 'ignore' }).status === 0) started++;
+    console.log(started);`,
+  );
+  assert.is(await project.node('starts.cjs'), '100\n', 'install wine64-preloader');
 }
 
 /** Returns a test that runs a scenario of scenario-worker.ts. */

@@ -1,4 +1,4 @@
 /** Runs the library with Windows' Node under Wine. */
 import { wineSuite } from './system-tests.ts';
 
-wineSuite(/README|shared store|killed|pool|threads/).run();
+wineSuite(/preloader|README|shared store|killed|pool|threads/).run();
