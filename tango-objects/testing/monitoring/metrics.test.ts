@@ -79,13 +79,14 @@ for (const compaction of [undefined, false] as const) {
   metrics(
     `sizes reflect another thread's changes without an append: compaction=${compaction}`,
     async () => {
-      const tango = await logs.open({ compaction });
+      // In a smaller log, fill() would start a checkpoint, which appends in the background.
+      const tango = await logs.open({ compaction, logBytes: 2 ** 27 });
       const other = await logs.attach(tango);
       await fill(other);
       const tail = tango.log.tailSync();
       await waitUntilReported(tango, 1);
       assert.ok((await tango.objects())[0].bytes > MEGABYTE);
-      assert.is(tango.log.tailSync(), tail);
+      assert.equal([tango.log.tailSync(), tango.stats().all.checkpoints], [tail, 0]);
       await other.checkpoint();
       await (await other.map('map')).clear();
       await waitUntilReported(tango, 0);
