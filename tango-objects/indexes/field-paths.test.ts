@@ -1,5 +1,6 @@
 /** Tests the syntax of field indexes, and the values that their paths read. */
 import { deepEqual, equal, throws } from 'node:assert/strict';
+import { runInThisContext } from 'node:vm';
 import { suite } from 'uvu';
 import { normalizePaths, readerOf } from './field-paths.ts';
 import { resolveIndexes } from './resolved-index.ts';
@@ -15,6 +16,25 @@ test('a path reads own properties, and stops at a missing one', () => {
     equal(readerOf(path)(value), undefined, path);
   deepEqual(readerOf(['a.b', 'b'])(value), [1, undefined]);
   deepEqual(readerOf(['a'])(null), [undefined]);
+});
+
+test('a path that names a field of the elements of an array is reported with a remedy', () => {
+  const items = [null, 'text', {}, { 'the sku': { code: 7 }, 9: 0 }];
+  const path = 'order.items.the sku.code';
+  for (const value of [{ order: { items } }, { order: { items: new Set(items) } }]) {
+    const texts: string[] = [];
+    const compound = readerOf(['order.x', path], (text) => texts.push(text));
+    for (let i = 0; i < 2; i++) deepEqual(compound(value), [undefined, undefined]);
+    equal(texts.length, 1);
+    throws(
+      () => readerOf(path)(value),
+      (thrown) => thrown === texts[0],
+    );
+    const { each } = runInThisContext(`(${texts[0].split('such as ')[1]})`);
+    deepEqual([each(value), each({})], [[undefined, undefined, undefined, 7], []]);
+  }
+  for (const other of ['items.9', 'items.missing', 'items.3.missing', 'empty.sku'])
+    equal(readerOf(other)({ items, empty: [] }), undefined, other);
 });
 
 test('JSON.stringify() names any field, and a path has one normal form', () => {

@@ -4,6 +4,8 @@ import { invalid } from '../../common/arguments.ts';
 /** One path, or several whose values form an array. */
 export type Paths = string | readonly string[];
 
+type Names = readonly string[];
+
 /** A JSON string, or any other text without a dot. */
 const NAME = /"(?:[^"\\]|\\.)*"|[^."][^.]*/g;
 const EXPECTED = `a field path, such as 'address.city', or '"a.b"' for a name with a dot`;
@@ -15,13 +17,25 @@ export function normalizePaths(what: string, paths: unknown): Paths {
   return Array.from(paths, (path, i) => pathOf(namesOf(`${what}[${i}]`, path)));
 }
 
-/** Returns a function that reads the paths as `?.` would, but only from own properties. */
-export function readerOf(paths: Paths): (value: unknown) => unknown {
+/**
+ * Returns a function that reads the paths as `?.` would, but only from own properties. If a single path names
+ * a field of an array's elements, the function throws a message, so that the entry is reported.
+ * @param warn Receives that message, once for each of several paths. The other fields are still indexed.
+ */
+export function readerOf(paths: Paths, warn?: (text: string) => void): (value: unknown) => unknown {
   const all = [paths].flat().map((path) => namesOf('path', path));
-  if (typeof paths === 'string') return (value) => read(value, all[0]);
+  const texts = new Map<Names, string>();
+  const onArray = (names: Names, at: number): void => {
+    const known = texts.get(names);
+    const text = known ?? describeArrayPath(names, at);
+    texts.set(names, text);
+    if (typeof paths === 'string') throw text;
+    if (known === undefined) warn?.(text);
+  };
+  if (typeof paths === 'string') return (value) => read(value, all[0], onArray);
   return (value) => {
     const fields: unknown[] = [];
-    for (let i = 0; i < all.length; i++) fields.push(read(value, all[i]));
+    for (let i = 0; i < all.length; i++) fields.push(read(value, all[i], onArray));
     return fields;
   };
 }
@@ -31,13 +45,35 @@ export function showPaths(paths: Paths): string {
   return typeof paths === 'string' ? paths : `[${paths.join(', ')}]`;
 }
 
-function read(value: unknown, names: readonly string[]): unknown {
+function read(value: unknown, names: Names, onArray: (names: Names, at: number) => void): unknown {
   let found = value;
   for (let i = 0; i < names.length; i++) {
-    if (found === undefined || found === null || !Object.hasOwn(found, names[i])) return undefined;
+    if (found === undefined || found === null) return undefined;
+    if (!Object.hasOwn(found, names[i])) {
+      if (isFieldOfElement(found, names[i])) onArray(names, i);
+      return undefined;
+    }
     found = (found as Record<string, unknown>)[names[i]];
   }
   return found;
+}
+
+/** Whether `value` is an array or a set with an element that has the field. A number selects an element. */
+function isFieldOfElement(value: unknown, name: string): boolean {
+  if (!(Array.isArray(value) || value instanceof Set) || /^\d+$/.test(name)) return false;
+  for (const one of value)
+    if (typeof one === 'object' && one && Object.hasOwn(one, name)) return true;
+  return false;
+}
+
+/** @param at The number of names that lead to the array. */
+function describeArrayPath(names: Names, at: number): string {
+  const steps = names.map((name) =>
+    /^[a-z_$][\w$]*$/i.test(name) ? `?.${name}` : `?.[${JSON.stringify(name)}]`,
+  );
+  const [array, field] = [steps.slice(0, at).join(''), steps.slice(at).join('')];
+  const remedy = `{ each: (value) => Array.from(value${array} ?? [], (one) => one${field}) }`;
+  return `a field path does not search arrays: path=${pathOf(names)}; use a function, such as ${remedy}`;
 }
 
 /** Splits a path into property names. Throws ERR_INVALID_ARGUMENT. */

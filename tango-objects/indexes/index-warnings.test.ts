@@ -95,4 +95,24 @@ test('the type of a definition lets a program call `each`, with or without a che
   assert.is(checked({ by: (text) => text.length, version: 1 }), 1);
 });
 
+for (const kind of MAP_KINDS) {
+  test(`a ${kind} warns of a path through an array, and still indexes the other fields`, async () => {
+    const paths = { by: 'items.sku', each: { each: 'items.sku' }, both: ['id', 'items.sku'] };
+    let entries: string[] = [];
+    const declarations = await warningsOf('TANGO_PATH_THROUGH_ARRAY', async () => {
+      const map = await openMap(await logs.open(), kind, { indexes: paths as never });
+      for (const id of [1, 2]) await map.set(id, { id, items: [{ sku: 'tea' }] });
+      await map.set(3, { id: 3, items: [] });
+      entries = await warningsOf(CODE, () => {
+        for (const index of ['by', 'each']) assert.equal(map.find(index, 'tea'), []);
+      });
+      assert.equal([...map.keys({ index: 'both' })], [1, 2, 3]);
+    });
+    assert.equal([declarations.length, entries.length], [1, 4]);
+    assert.match(declarations[0], 'indexes.both');
+    for (const text of [...declarations, ...entries])
+      assert.match(text, /path=items\.sku; .*each:/);
+  });
+}
+
 test.run();

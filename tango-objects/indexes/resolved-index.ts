@@ -21,8 +21,9 @@ export function fieldIndex<K, V>(
   fields: Fields,
   isEach: boolean,
   { version, stored }: IndexOptions = {},
+  warn?: (text: string) => void,
 ): IndexDefinition<K, V> {
-  const read = readerOf(fields.paths);
+  const read = readerOf(fields.paths, warn);
   const options = fields.isPortable
     ? { version: showPaths(fields.paths), stored: stored ?? true }
     : { version, stored };
@@ -74,7 +75,12 @@ function resolve<K, V>(what: string, index: unknown, hasCodec: boolean): IndexDe
     throw invalid(`${what}.version`, version, 'a string or a finite number');
   if (isFunction) return index as IndexDefinition<K, V>;
   const fields = { paths: normalizePaths(what, source), isPortable: !hasCodec };
-  return fieldIndex(fields, each !== undefined, options);
+  return fieldIndex(fields, each !== undefined, options, (text) =>
+    process.emitWarning(`${what}: ${text}`, {
+      type: 'TangoWarning',
+      code: 'TANGO_PATH_THROUGH_ARRAY',
+    }),
+  );
 }
 
 function isPaths(value: unknown): boolean {
