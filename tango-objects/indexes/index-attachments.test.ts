@@ -3,6 +3,7 @@ import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
+import { until } from '../../shared-memory/testing/within.ts';
 import { TangoMap } from '../map/tango-map.ts';
 import { attach, open, type Tango } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
@@ -73,6 +74,65 @@ for (const drops of [false, true]) {
     equal(await isCityStored(directory), !drops);
   });
 }
+
+async function refill(tango: Tango): Promise<void> {
+  const users = await usersOf(tango);
+  await Promise.all(KEYS.map((n) => users.set(n, userOf(3 * n))));
+  await tango.checkpoint();
+}
+
+for (const smallCheckpoints of [0, 2]) {
+  test(`a dropped index of a cleared map stays dropped: checkpoints=${smallCheckpoints}`, async () => {
+    const directory = await storeOfUsers({ indexes: { ...BY_CITY.indexes, other: 'tags' } });
+    await withStore(directory, async (tango) => {
+      await using lagging = await attachLagging(tango);
+      await using loader = await attach(tango.handle);
+      await (await usersOf(loader)).clear();
+      for (let i = 0; i < smallCheckpoints; i++) await changeAndCheckpoint(loader);
+      // This view has never had the large table, unless no checkpoint has replaced it.
+      const users = await usersOf(tango);
+      equal(await tango.dropIndex(users, 'city'), true);
+      for (let i = 0; i < smallCheckpoints; i++) await changeAndCheckpoint(tango);
+      for (const other of [loader, lagging]) {
+        await refill(other);
+        equal(await tango.dropIndex(users, 'city'), false);
+      }
+      equal(await tango.dropIndex(users, 'other'), true);
+    });
+  });
+}
+
+test('a small map retains its field indexes across a restart, and is read on the heap', async () => {
+  const directory = await storeOfUsers();
+  await withStore(directory, async (tango) => {
+    await (await usersOf(tango)).clear();
+    await tango.vacuum();
+  });
+  await withStore(directory, async (tango) => {
+    const users = await usersOf(tango, BY_CITY);
+    const { largeViews } = viewsOf(tango);
+    await until('the view has no table', async () => {
+      await changeAndCheckpoint(tango, BY_CITY);
+      return largeViews.isEmpty;
+    });
+    deepEqual(users.find('city', '<city 7>'), [[8, userOf(7)]]);
+  });
+  await withStore(directory, refill);
+  ok(await isCityStored(directory));
+});
+
+test('a small map is stored in slices again after its last field index is dropped', async () => {
+  await withStore(await storeOfUsers(), async (tango) => {
+    const users = await usersOf(tango);
+    await users.clear();
+    await tango.dropIndex(users, 'city');
+    for (let i = 0; i < 3; i++) await changeAndCheckpoint(tango);
+    await until(
+      'no table is in use',
+      () => users.size === 1 && !viewsOf(tango).largeViews.usesTables,
+    );
+  });
+});
 
 test('a vacuum in a thread without the map maintains the index, and erases old values', async () => {
   const directory = await storeOfUsers();
