@@ -6,8 +6,9 @@
  * server, for example, would try to listen on its port a second time.
  */
 
-import { realpathSync } from 'node:fs';
+import { closeSync, openSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { devNull } from 'node:os';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker, type WorkerOptions } from 'node:worker_threads';
@@ -108,24 +109,52 @@ export function commonJsEntry(name: string): string {
   return threadEntry(name).href.replace(/\.(\w+)$/, '.c$1');
 }
 
+const packages = new Map<string, unknown>();
+
 /**
  * Loads a CommonJS package with require(). An import would first parse the whole package, which takes
  * longer than running it. Bundlers also cannot see this call, so bundling succeeds and the application gets
  * bundledError() at run time. For file tracers, every `name` must also be listed in traced-files.cts.
+ * It throws descriptorShortage() while the process has no file descriptor, and works again afterwards.
+ * @param main The package's main file, if `name` is not a file.
  */
-export function requirePackage(name: string): unknown {
+export function requirePackage(name: string, main?: string): unknown {
   if (MODULE_URL === undefined) throw bundledError();
+  if (packages.has(name)) return packages.get(name);
+  // If Node once fails to read a package.json, it treats the file as missing until the thread exits.
+  const shortage = descriptorShortage();
+  if (shortage !== undefined) throw shortage;
   try {
-    return createRequire(MODULE_URL)(name);
+    packages.set(name, createRequire(MODULE_URL)(name));
   } catch (cause) {
-    throw isMissingModule(cause) ? bundledError(cause) : cause;
+    if (!isMissingModule(cause)) throw descriptorShortage(cause) ?? cause;
+    if (main === undefined) throw bundledError(cause);
+    // Another thread may have used the last descriptor after the check.
+    packages.set(name, requirePackage(`${name}/${main}`));
   }
+  return packages.get(name);
 }
 
 // Never called. File tracers follow this import, which webpack is told to skip. As a property of a function
 // that is in use, it survives the removal of unused code.
 requirePackage.tracedFiles = (): Promise<unknown> =>
   import(/* webpackIgnore: true */ /* turbopackIgnore: false */ '../actors/traced-files.cts');
+
+/** Returns ERR_UNSUPPORTED if a shortage of file descriptors has caused `cause`, or exists now. */
+export function descriptorShortage(cause?: unknown): TangoError | undefined {
+  const isShortage = (error: unknown) => ['EMFILE', 'ENFILE'].includes(Object(error).code);
+  try {
+    if (isShortage(cause)) throw cause;
+    closeSync(openSync(devNull, 'r'));
+    return undefined;
+  } catch (error) {
+    if (!isShortage(error)) return undefined;
+    const text = `the process has no free file descriptor: ${Object(error).code}, too many open files`;
+    return new TangoError('ERR_UNSUPPORTED', `${text}; retry, or raise ulimit -n`, {
+      cause: error,
+    });
+  }
+}
 
 export function isMissingModule(error: unknown): boolean {
   const { code } = (error ?? {}) as NodeJS.ErrnoException;

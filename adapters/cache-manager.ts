@@ -1,5 +1,7 @@
 /** `tangolog/cache-manager`: a storage adapter for the Keyv 5 that cache-manager 6 and 7 use. */
+import { closeSync, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { devNull } from 'node:os';
 import type * as cacheManager from 'cache-manager';
 import { TangoError } from '../index.ts';
 import { type CacheMap, CacheStore, outsideKeyvError } from './cache-store.ts';
@@ -11,6 +13,7 @@ export type KeyvOptions = Omit<Keyv['opts'], 'store'> & StoreOptions;
 
 /** Loads cache-manager on demand, so that store() also works in programs that have only keyv. */
 const require = createRequire(import.meta.url);
+let installed: object | undefined;
 
 /**
  * Creates the `store` for one Keyv of version 4 or 5. It does not need cache-manager. For cache-manager's
@@ -65,11 +68,19 @@ class TangoCacheStore extends CacheStore {
   }
 }
 
-/** Throws ERR_UNSUPPORTED if the installed cache-manager is too old. */
+/** Throws ERR_UNSUPPORTED if the installed cache-manager is too old, or if no file can be opened. */
 function checkVersion(): void {
-  let installed: object;
   try {
-    installed = require('cache-manager');
+    // If Node once fails to read a package.json, it treats the file as missing until the thread exits.
+    if (installed === undefined) closeSync(openSync(devNull, 'r'));
+  } catch (cause) {
+    if (['EMFILE', 'ENFILE'].includes(Object(cause).code))
+      throw new TangoError('ERR_UNSUPPORTED', `cache-manager cannot be loaded now: ${cause}`, {
+        cause,
+      });
+  }
+  try {
+    installed ??= require('cache-manager') as object;
   } catch {
     // createKeyv() reports a missing package, and store() does not need it.
     return;

@@ -33,7 +33,7 @@ export function unwrapMoved(wrapper: unknown): Moved | undefined {
 
 /** Wraps a message so that piscina transfers the listed objects when it posts the message. */
 export function wrapMoved({ value, transfer }: Moved): unknown {
-  const { Piscina } = requirePackage('piscina') as typeof import('piscina');
+  const { Piscina } = requirePackage('piscina', 'dist/main.js') as typeof import('piscina');
   return Piscina.move({
     [Piscina.valueSymbol]: value,
     [Piscina.transferableSymbol]: transfer,

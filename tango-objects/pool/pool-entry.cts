@@ -4,7 +4,20 @@
  * this file is CommonJS and loads the worker with import(). piscina awaits the export before it reports the
  * thread as ready.
  */
-exports.default = import('./pool-worker.ts').then(async ({ loadTasks, runTask }) => {
-  await loadTasks();
-  return runTask;
-});
+exports.default = import('./pool-worker.ts')
+  .then(async ({ loadTasks, runTask }) => {
+    await loadTasks();
+    return runTask;
+  })
+  .catch(exitWith);
+
+/** After a rejection, piscina may report the thread as ready, and then fail every task without the cause. */
+function exitWith(error: unknown): Promise<never> {
+  const { setImmediate } = require('node:timers') as typeof import('node:timers');
+  setImmediate(() => {
+    // The exit is needed only if a preloaded module handles uncaught errors.
+    setImmediate(() => process.exit(1));
+    throw error;
+  });
+  return new Promise(() => {});
+}

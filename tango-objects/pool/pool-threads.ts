@@ -67,7 +67,7 @@ export class PoolThreads {
   constructor(handle: TangoHandle, options: CheckedPool, { pools, stop }: PoolJobs) {
     this.stopJobs = stop;
     // Loaded lazily, because most threads that attach to a log have no pool.
-    const { Piscina: Pool } = requirePackage('piscina') as typeof import('piscina');
+    const { Piscina: Pool } = requirePackage('piscina', 'dist/main.js') as typeof import('piscina');
     const { module, minThreads, maxThreads, idleTimeoutMs, worker } = options;
     this.#placementSymbol = Pool.queueOptionsSymbol;
     this.#piscina = new Pool({

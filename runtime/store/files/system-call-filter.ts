@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
+import { descriptorShortage } from '../../../actors/start-thread.ts';
 
 /** A 'safe' call may still fail with an error. 'unknown' means that the child could not make the calls. */
 export type ProbeResult = 'safe' | 'fatal' | 'unknown';
@@ -32,7 +33,7 @@ export function probeSystemCalls(calls: keyof typeof PROBES): ProbeResult {
   const key = `tangolog.probe.${calls}`;
   const known = getEnvironmentData(key) as ProbeResult | undefined;
   const result = known ?? (mayHaveFilter() ? runInChild(PROBES[calls]) : 'safe');
-  setEnvironmentData(key, result);
+  if (result !== 'unknown' || !descriptorShortage()) setEnvironmentData(key, result);
   return result;
 }
 

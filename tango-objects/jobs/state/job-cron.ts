@@ -158,7 +158,7 @@ function patternOf(expression: string): Pattern {
 
 /** Loads the package on first use, so that threads without cron jobs do not pay for it. */
 function croner(): typeof Croner {
-  return withBuiltInDate(() => requirePackage('croner') as typeof Croner);
+  return withBuiltInDate(() => requirePackage('croner', 'dist/croner.cjs') as typeof Croner);
 }
 
 function cached<Value>(cache: Map<string, Value>, key: string, create: () => Value): Value {

@@ -1,6 +1,6 @@
 /**
  * Repairs the schedules of a queue on which this thread works. It moves the jobs and the rate limit after the
- * clock was set back (job-timing.ts), and resumes the cron jobs that another thread could not schedule.
+ * clock was set back (job-timing.ts), and resumes the cron jobs that a thread could not schedule.
  */
 
 import type { JobEntry } from '../state/job-entry.ts';
@@ -36,6 +36,11 @@ export class JobRescheduler<T> {
     this.#context = context;
   }
 
+  /** Returns the time at which an idle worker must call check() again, or Infinity. */
+  nextCheckAt(now: number): number {
+    return this.#context.table().hasUnscheduled ? now + REPAIR_INTERVAL_MS : Infinity;
+  }
+
   /** Starts a repair if the view needs one. Otherwise costs O(1). */
   check(now: number): void {
     const table = this.#context.table();
@@ -69,16 +74,21 @@ export class JobRescheduler<T> {
   *#operations(now: number): Iterable<Operation<T>> {
     const table = this.#context.table();
     yield* movingOperations(table, now);
+    // The cause may pass, as a shortage of file descriptors does. Each repair tries each schedule once.
+    const reasons = new Map<string, string>();
     for (const job of table.unscheduled()) {
-      if (this.#reported.has(job)) continue;
       const { setAt } = job.timing!;
-      const nextAt = nextAtOf(job, setAt);
-      if (typeof nextAt === 'string') this.#report(job, nextAt);
-      else yield [RESCHEDULE, job.key, setAt, now, nextAt];
+      const schedule = `${job.terms.timeZone} ${job.terms.cron}`;
+      const nextAt = reasons.get(schedule) ?? nextAtOf(job, setAt);
+      if (typeof nextAt === 'string') {
+        reasons.set(schedule, nextAt);
+        this.#report(job, nextAt);
+      } else yield [RESCHEDULE, job.key, setAt, now, nextAt];
     }
   }
 
   #report(job: JobEntry<T>, reason: string): void {
+    if (this.#reported.has(job)) return;
     this.#reported.add(job);
     const names = `object=${this.#context.name()}, key=${JSON.stringify(job.key)}`;
     process.emitWarning(`a repeating job has stopped: ${names}`, {

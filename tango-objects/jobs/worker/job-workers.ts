@@ -106,6 +106,7 @@ export class JobWorkers<T> {
     const firstDueAt = (): number => Math.min(this.#dueAt(false), this.#dueAt(true));
     const [dueAt, now] = [firstDueAt(), clockMs()];
     const isDone = (): boolean => this.#choose() !== undefined || firstDueAt() < dueAt;
-    return timedWait(this.#context, isDone, dueAt <= now ? now + SLOT_POLL_MS : dueAt, signal);
+    const wakeAt = Math.min(dueAt, this.#rescheduler.nextCheckAt(now));
+    return timedWait(this.#context, isDone, dueAt <= now ? now + SLOT_POLL_MS : wakeAt, signal);
   }
 }

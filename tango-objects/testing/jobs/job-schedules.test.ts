@@ -11,6 +11,7 @@ import { checkTimeZone } from '../../jobs/state/job-cron.ts';
 import type { Job } from '../../jobs/worker/job.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
+import { warningsOf } from '../support/warnings.ts';
 
 const TIMEOUT_MS = 20_000;
 const DAY = 86_400_000;
@@ -134,6 +135,29 @@ test('a job that cannot be scheduled is listed as failed, until a worker can sch
   works.push((await (await logs.attach(tango)).jobs('jobs')).work(() => {}));
   await until('the schedules are resumed', () => jobs.stats().failed === 0);
   assert.ok(Object.keys(endings).every((key) => jobs.get(key)!.dueAt > now()));
+});
+
+test('an idle worker resumes a job once it can schedule the job again', async () => {
+  const tango = await logs.open();
+  const importer = await classOfLine('jobs', {}).beginImport(tango, 'jobs');
+  const jobs = await tango.jobs('jobs');
+  importer.importLine({ key: 'a', data: 0, dueAt: 0, cron: '@yearly', timeZone: 'Europe/Kyiv' }, 0);
+  for (const timeZone of Intl.supportedValuesOf('timeZone').slice(0, 64))
+    checkTimeZone('timeZone', timeZone);
+  let failures = 0;
+  Intl.DateTimeFormat = new Proxy(DateTimeFormat, {
+    // The failures are those of the job's ending, and of two repairs.
+    construct(target, args) {
+      if (failures++ < 3) throw new Error('a passing failure');
+      return Reflect.construct(target, args);
+    },
+  });
+  const warnings = await warningsOf('TANGO_JOB_UNSCHEDULED', async () => {
+    works.push(jobs.work(() => {}));
+    await until('the job is resumed', () => failures > 3 && jobs.get('a')!.dueAt > now());
+  });
+  assert.is(warnings.length, 1);
+  assert.is(jobs.stats().failed, 0);
 });
 
 const LARGE = 'x'.repeat(4000);

@@ -1,0 +1,88 @@
+/**
+ * A program that makes the call that its first argument names while it has no free file descriptor, and again
+ * afterwards. It prints both outcomes. The second argument is an empty directory.
+ */
+import { closeSync, openSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { attach, open, type Tango, type TangoError } from 'tangolog';
+import { createKeyv } from 'tangolog/cache-manager';
+
+type Call = () => unknown;
+
+const [name, directory] = process.argv.slice(2);
+const module = join(directory, 'tasks.mjs');
+const CRON = { key: 'job', cron: '@daily' };
+const descriptors: number[] = [];
+
+/** Each function prepares a call, and starts the shortage. */
+const CALLS: Record<string, (tango: Tango) => Promise<Call>> = {
+  async cron(tango) {
+    const jobs = await tango.jobs('jobs');
+    return inShortage(() => jobs.add(0, CRON));
+  },
+  async pool(tango) {
+    return inShortage(() => runTask(tango));
+  },
+  async store() {
+    return inShortage(() => open({ directory: join(directory, 'store'), processes: true }));
+  },
+  async keyv(tango) {
+    const map = await tango.sortedMap('cache');
+    return inShortage(() => createKeyv(map as never).set('key', 1));
+  },
+  async attach(tango) {
+    await attach(tango.handle);
+    return inShortage(() => attach(tango.handle));
+  },
+  /** As if another thread had used the last descriptor while tangolog was loading the packages. */
+  async 'cached failure'(tango) {
+    const jobs = await tango.jobs('jobs');
+    const require = createRequire(import.meta.url);
+    return inShortage(async () => {
+      for (const each of descriptors.length > 0 ? ['croner', 'piscina'] : [])
+        await outcomeOf(() => require(each));
+      await jobs.add(0, CRON);
+      await runTask(tango);
+    });
+  },
+  /** The thread has started, but its task module cannot open a file. Node caches that error. */
+  async 'task module'(tango) {
+    const failure = "throw Object.assign(new Error('EMFILE'), { code: 'EMFILE' });";
+    writeFileSync(module, failure);
+    const pool = await tango.pool({ module, minThreads: 0, maxThreads: 1 });
+    return () => pool.run('task').finally(writeTasks);
+  },
+};
+
+function inShortage(call: Call): Call {
+  try {
+    for (;;) descriptors.push(openSync('/dev/null', 'r'));
+  } catch {
+    return call;
+  }
+}
+
+function writeTasks(): void {
+  writeFileSync(module, 'export function task() {}');
+}
+
+async function runTask(tango: Tango): Promise<unknown> {
+  return (await tango.pool({ module, maxThreads: 1 })).run('task');
+}
+
+async function outcomeOf(call: Call): Promise<string> {
+  try {
+    await call();
+    return 'done';
+  } catch (error) {
+    const { code, message } = error as TangoError;
+    return message.includes('EMFILE') ? `${code} EMFILE` : `${code} ${message}`;
+  }
+}
+
+writeTasks();
+const call = await CALLS[name](await open());
+const first = await outcomeOf(call);
+for (const descriptor of descriptors.splice(0)) closeSync(descriptor);
+process.stdout.write(`${first}, ${await outcomeOf(call)}`, () => process.exit());
