@@ -1,4 +1,4 @@
-/** The iterators of a map or set that reads the store's file (protocol.md#tables-in-the-file). */
+/** The iterators of a map or set that reads its table or its values from the log (iterator-pins.ts). */
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import {
   isDiskFailure,
@@ -16,7 +16,7 @@ export function entryIterator<T>(
   nextValue: () => T | typeof END,
   readsLog = false,
 ): LazyIterator<T> {
-  const pin = binding.tablePin?.();
+  const pin = readsLog ? binding.valuesPin?.() : binding.tablePin?.();
   return pin === undefined && !readsLog
     ? new LazyIterator(nextValue)
     : new FileIterator(nextValue, pin);
@@ -49,7 +49,7 @@ export function seekIn(iterator: Iterator<unknown>, seek: () => void): void {
   else seek();
 }
 
-/** Pins its table until it has ended or is disposed of. A `break` does neither, because it can be resumed. */
+/** Pins the log until it has ended or is disposed of. A `break` does neither, because it can be resumed. */
 class FileIterator<T> extends LazyIterator<T> implements Disposable {
   readonly #pin: TablePin | undefined;
   #isPinned = false;

@@ -4,6 +4,7 @@ import type { LogReference } from '../records/log-reference.ts';
 import type { ObjectId, Update } from '../records/record.ts';
 import { type NewObject, newObject, type ObjectType } from './object-type.ts';
 import { running } from './running.ts';
+import type { TablePin } from './table-bytes.ts';
 
 /**
  * Creates an object in its initial state. Its changes fail with ERR_UNSUPPORTED. Throws like newObject() if
@@ -16,6 +17,7 @@ export function detachedObject<O>(
   name: string,
   options?: unknown,
   updateAt: (at: LogReference) => Update | undefined = () => undefined,
+  valuesPin?: () => TablePin,
 ): NewObject<O> {
   const throwReadOnly = (): never => {
     const text = `a read-only copy of an object cannot be changed: object=${name}; change the live object`;
@@ -44,6 +46,7 @@ export function detachedObject<O>(
     checkpoint: rejectReadOnly,
     writer: 0,
     updateAt,
+    valuesPin,
     told: undefined,
     withDurability: (_durability, calls) => calls(),
     turn: async () => {},

@@ -4,6 +4,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { decodeSummary } from '../base/checkpoint-index.ts';
 import { checkNotHidden, UPGRADES_NAME } from '../base/object-type.ts';
+import type { IteratorPins } from '../checkpoints/iterator-pins.ts';
 import type { Directory, DirectoryEntry } from '../hosting/directory.ts';
 import type { HostedObjects } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
@@ -121,6 +122,12 @@ export interface ChangesOptions {
    * @default The feed does not end and waits for new changes.
    */
   readonly to?: Position | undefined;
+  /**
+   * Whether the feed reports {@link Tango.drop}, as the operation `{ drop: true }` without keys. A copy that
+   * follows the feed needs this, because a later object with the same name starts empty.
+   * @default false
+   */
+  readonly drops?: boolean | undefined;
   /** Aborting this signal ends the feed with `ERR_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -129,11 +136,12 @@ export interface ChangesOptions {
 export interface HistoryContext extends ThreadContext {
   readonly directory: Directory;
   readonly hosted: HostedObjects;
+  readonly iterators: IteratorPins;
   /** Reads the update at a location in the log. Returns undefined if it was trimmed. */
   readonly updateAt: (at: LogReference) => Update | undefined;
 }
 
-const KEYS = ['objects', 'from', 'to', 'signal'];
+const KEYS = ['objects', 'from', 'to', 'drops', 'signal'];
 
 /**
  * Creates a change feed. It validates the options immediately and reads lazily. Each iterator starts at
@@ -147,7 +155,8 @@ export function readChanges(
   checkKeys('changes', options, KEYS);
   const { client, openState } = context;
   context.syncStore();
-  const { from = client.tail(), to, objects } = options;
+  const { from = client.tail(), to, objects, drops = false } = options;
+  if (typeof drops !== 'boolean') throw invalid('drops', drops, 'true or false');
   if (to !== undefined) checkPosition(to, 'to');
   if (objects !== undefined) checkNames(objects);
   const names = objects && [...objects];
@@ -157,7 +166,7 @@ export function readChanges(
   const bounds = { to, isDurableOnly: true, signal, checkOpen: () => openState.check() };
   return feedIterable(client, bounds, place.position, () => {
     const filter = names && new NameFilter(context.directory, names, place.position, createdAt);
-    return new ChangeSource(context, place, filter);
+    return new ChangeSource(context, place, filter, drops);
   });
 }
 
@@ -177,13 +186,20 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   readonly #context: HistoryContext;
   readonly #from: ChangePlace;
   readonly #filter: NameFilter | undefined;
+  readonly #reportsDrops: boolean;
   readonly #entries: CommittedEntries;
   #entry: EntryChanges;
   /** The index of the next record to deliver from `#entry`. */
   #next = 0;
 
-  constructor(context: HistoryContext, from: ChangePlace, filter: NameFilter | undefined) {
+  constructor(
+    context: HistoryContext,
+    from: ChangePlace,
+    filter: NameFilter | undefined,
+    reportsDrops: boolean,
+  ) {
     this.#context = context;
+    this.#reportsDrops = reportsDrops;
     this.#from = from;
     this.#filter = filter;
     this.#entries = new CommittedEntries(context.client, from.position, filter && this);
@@ -288,11 +304,13 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     const { directory } = this.#context;
     const name =
       directory.formerNames.nameAt(object, position, index) ?? directory.objectOf(object)?.name;
-    // Skip internal changes: relocated values, drops, and changes of the directory, which has no name.
-    if (isRelocation(update) || isDrop(update) || name === undefined) return [];
-    if (name === UPGRADES_NAME) return [];
+    // Skip internal changes: relocated values, and changes of the directory, which has no name.
+    if (isRelocation(update) || name === undefined || name === UPGRADES_NAME) return [];
+    if (this.#isAfterDrop(object, position, index)) return [];
     const type = this.#context.hosted.typeOf(object);
     if (type?.parts === undefined && this.#filter?.follows(object, position) === false) return [];
+    if (isDrop(update))
+      return this.#reportsDrops ? [{ object: name, operation: { drop: true }, keys: [] }] : [];
     const operation = decodeValue(bytes, start, end);
     if (type?.parts !== undefined) {
       const parts = type
@@ -302,6 +320,14 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     }
     const described = type?.describe === undefined ? operation : type.describe(operation);
     return [{ object: name, operation: described, keys: keys.map(decodeKey) }];
+  }
+
+  /** Returns true for a late change of a dropped object. It had no effect, and the name may be reused. */
+  #isAfterDrop(object: ObjectId, position: Position, index: number): boolean {
+    const at = this.#context.directory.dropped.get(object)?.at ?? Infinity;
+    if (at !== position) return at < position;
+    const dropsObject = (update: Update): boolean => update.object === object && isDrop(update);
+    return this.#entry.records.some((one) => one.index < index && one.updates.some(dropsObject));
   }
 }
 

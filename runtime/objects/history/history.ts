@@ -14,7 +14,8 @@ import {
   sameOptions,
   typeNameOf,
 } from '../base/object-type.ts';
-import type { Player } from '../base/player.ts';
+import { lowestReference, type Player } from '../base/player.ts';
+import type { TablePin } from '../base/table-bytes.ts';
 import { replacedBy } from '../checkpoints/replaced-range.ts';
 import { Directory, type DirectoryEntry, type NamedObject } from '../hosting/directory.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
@@ -138,7 +139,10 @@ export class Snapshot implements ObjectsAt {
     const id = entry?.id ?? DIRECTORY_ID;
     // The closure references the snapshot, so the pin lasts as long as the object can read the log.
     const updateAt = (at: LogReference) => this.#context.updateAt(at);
-    const detached = detachedObject(type, id, name, options, updateAt);
+    let pin: TablePin | undefined;
+    const valuesPin = (): TablePin =>
+      (pin ??= this.#context.iterators.newPin(lowestReference(detached.player, this.position)));
+    const detached = detachedObject(type, id, name, options, updateAt, valuesPin);
     if (entry !== undefined) await this.#play(entry, detached.player);
     return detached;
   }

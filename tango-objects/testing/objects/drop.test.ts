@@ -1,11 +1,14 @@
 /** Tests `Tango.drop`. */
 
 import * as assert from 'uvu/assert';
-import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
+import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
+import type { ChangesOptions } from '../../../runtime/objects/history/change-feed.ts';
 import { nextIdInStream } from '../../../runtime/objects/records/record.ts';
+import { updateWith } from '../../../runtime/objects/records/record-writer.ts';
 import { amount, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
+import type { Tango } from '../../tango.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { feedOf } from '../support/readers.ts';
 import { attachScripted, commitOf, readOf, updateOf } from '../support/scripted-tango.ts';
@@ -128,6 +131,74 @@ drop('history and feeds still show a dropped object', async () => {
   const other = await logs.attach(tango);
   assert.is((await (await other.at(before)).map<string, number>('m')).get('k'), 1);
   assert.equal(await feedOf(other, 'm', 0), [{ set: 'k', value: 1 }, 7]);
+});
+
+/** Returns the objects and operations of each change in a feed that reports drops. */
+async function withDrops(tango: Tango, options: ChangesOptions): Promise<unknown[]> {
+  const changes: unknown[] = [];
+  const to = await tango.sync();
+  for await (const { updates } of tango.changes({ from: 0, to, drops: true, ...options }))
+    changes.push(updates.map(({ object, operation }) => [object, operation]));
+  return changes;
+}
+
+drop('a feed omits the changes that follow the drop of their object', async () => {
+  const tango = await logs.open();
+  await tango.counter('c');
+  await tango.counter('sum');
+  const client = logs.add(await attachScripted(tango.handle));
+  const add = (amount: number) => updateOf(FIRST_OBJECT_ID, amount);
+  const removal = [
+    updateOf(DIRECTORY_ID, { drop: 'c', trimmed: 0 }, 'c'),
+    updateWith(FIRST_OBJECT_ID, [], new Uint8Array(0)),
+  ];
+  const position = client.write(add(1), commitOf(0, [], ...removal), add(2));
+  await tango.sync();
+  const next = await tango.counter('c');
+  await next.add(3);
+  client.write(add(4), commitOf(0, [], add(5), updateOf(FIRST_OBJECT_ID + 1, 6)));
+  assert.is(next.value, 3);
+  for (const reader of [tango, await logs.attach(tango)]) {
+    assert.equal(await feedOf(reader, 'c', 0), [1, 3]);
+    const all = [[['c', 1]], [['c', { drop: true }]], [['c', 3]], [['sum', 6]]];
+    assert.equal(await withDrops(reader, {}), all);
+    assert.equal(await withDrops(reader, { from: { position, index: 2 } }), all.slice(2));
+    assert.equal(await withDrops(reader, { objects: ['sum'] }), all.slice(3));
+  }
+  assert.is(await codeOf(() => tango.changes({ drops: 1 as never })), 'ERR_INVALID_ARGUMENT');
+});
+
+drop('a copy that follows a feed equals a map that is dropped and created again', async () => {
+  const tango = await logs.open({ logBytes: 2 ** 24 });
+  const other = await logs.attach(tango);
+  const copy = new Map<number, number>();
+  const from = await tango.sync();
+  for (let round = 0; round < 6; round++) {
+    const [own, late] = [await tango.map<number, number>('m'), await other.map('m')];
+    await own.set(round, round);
+    // The order of the calls decides whether the changes precede the drop, share its entry or follow it.
+    const calls = [() => tango.drop('m'), () => own.set(-1, round), () => late.set(-2, round)];
+    await Promise.allSettled([0, 1, 2].map(async (i) => calls[(i + round) % 3]()));
+  }
+  const map = await tango.map<number, number>('m');
+  await map.set(9, 9);
+  const options = { objects: ['m'], from, to: await tango.sync(), drops: true };
+  type Operation = { set: number; value: number } | { drop: true };
+  for await (const { updates } of other.changes<Operation>(options)) {
+    for (const { operation } of updates)
+      if ('drop' in operation) copy.clear();
+      else copy.set(operation.set, operation.value);
+  }
+  assert.equal([...copy], [...map]);
+});
+
+drop('a feed that has missed a trimmed drop fails', async () => {
+  const tango = await logs.open();
+  await tango.map('m');
+  const from = await tango.sync();
+  await tango.drop('m');
+  await tango.forget(await tango.checkpoint());
+  assert.is(await codeOf(() => withDrops(tango, { objects: ['m'], from })), 'ERR_TRIMMED');
 });
 
 drop('a commit that read a dropped object aborts', async () => {
