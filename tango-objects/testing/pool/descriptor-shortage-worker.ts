@@ -81,8 +81,12 @@ async function outcomeOf(call: Call): Promise<string> {
   }
 }
 
-writeTasks();
-const call = await CALLS[name](await open());
-const first = await outcomeOf(call);
-for (const descriptor of descriptors.splice(0)) closeSync(descriptor);
-process.stdout.write(`${first}, ${await outcomeOf(call)}`, () => process.exit());
+async function main(): Promise<void> {
+  writeTasks();
+  const call = await CALLS[name](await open());
+  const first = await outcomeOf(call);
+  for (const descriptor of descriptors.splice(0)) closeSync(descriptor);
+  process.stdout.write(`${first}, ${await outcomeOf(call)}`, () => process.exit());
+}
+
+void main();
