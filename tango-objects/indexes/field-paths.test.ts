@@ -19,7 +19,7 @@ test('a path reads own properties, and stops at a missing one', () => {
 });
 
 test('a path that names a field of the elements of an array is reported with a remedy', () => {
-  const items = [null, 'text', {}, { 'the sku': { code: 7 }, 9: 0 }];
+  const items = [null, 'text', {}, { 'the sku': [{ code: 7 }, { code: [8] }], 9: 0 }];
   const path = 'order.items.the sku.code';
   for (const value of [{ order: { items } }, { order: { items: new Set(items) } }]) {
     const texts: string[] = [];
@@ -31,7 +31,7 @@ test('a path that names a field of the elements of an array is reported with a r
       (thrown) => thrown === texts[0],
     );
     const { each } = runInThisContext(`(${texts[0].split('such as ')[1]})`);
-    deepEqual([each(value), each({})], [[undefined, undefined, undefined, 7], []]);
+    deepEqual([each(value), each({})], [[undefined, undefined, undefined, 7, 8], []]);
   }
   for (const other of ['items.9', 'items.missing', 'items.3.missing', 'empty.sku'])
     equal(readerOf(other)({ items, empty: [] }), undefined, other);

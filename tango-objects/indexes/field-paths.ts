@@ -71,8 +71,9 @@ function describeArrayPath(names: Names, at: number): string {
   const steps = names.map((name) =>
     /^[a-z_$][\w$]*$/i.test(name) ? `?.${name}` : `?.[${JSON.stringify(name)}]`,
   );
-  const [array, field] = [steps.slice(0, at).join(''), steps.slice(at).join('')];
-  const remedy = `{ each: (value) => Array.from(value${array} ?? [], (one) => one${field}) }`;
+  // Each later field may be an array too.
+  const fields = steps.slice(at).map((step) => `.flatMap((one) => one${step})`);
+  const remedy = `{ each: (value) => [...(value${steps.slice(0, at).join('')} ?? [])]${fields.join('')} }`;
   return `a field path does not search arrays: path=${pathOf(names)}; use a function, such as ${remedy}`;
 }
 

@@ -118,7 +118,7 @@ tracing('follows require() of the package and of its adapters', async () => {
 
 tracing('traced-files.cts lists everything that is loaded by name', () => {
   const listed = readFileSync(join(root, 'actors/traced-files.cts'), 'utf8');
-  const call = /\b(?:requirePackage|threadEntry|commonJsEntry)\('([^']+)'\)/g;
+  const call = /\b(?:requirePackage|threadEntry|commonJsEntry)\('([^']+)'[,)]/g;
   const names = [...readSourceTree(root).values()].flatMap((text) =>
     Array.from(text.matchAll(call), ([, name]) => name),
   );
