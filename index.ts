@@ -35,7 +35,6 @@ export type { ObjectType } from './runtime/objects/base/object-type.ts';
 export type { ApplyContext } from './runtime/objects/base/player.ts';
 export { TangoObject } from './runtime/objects/base/tango-object.ts';
 export type { TransactOptions } from './runtime/objects/changes/transact-options.ts';
-export type { VacuumResult } from './runtime/objects/checkpoints/vacuum.ts';
 export type {
   Change,
   ChangePlace,
@@ -43,6 +42,7 @@ export type {
   ObjectChange,
 } from './runtime/objects/history/change-feed.ts';
 export type { SessionId } from './runtime/objects/sessions/own-session.ts';
+export type { VacuumResult } from './runtime/objects/trims/vacuum.ts';
 export type { AttachOptions } from './runtime/open.ts';
 export type { MigrateOptions, UntilOptions } from './runtime/options/call-options.ts';
 export type { OpenOptions } from './runtime/options/open-options.ts';

@@ -26,7 +26,7 @@ import { decidePosition, readComplete, readPosition, unwrittenError } from './lo
 import { trimBelow, trimEntry } from './log/requested-trim.ts';
 import { StreamReader } from './log/stream-reader.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';
-import { prepareTrim } from './objects/checkpoints/lost-changes.ts';
+import { prepareTrim } from './objects/trims/lost-changes.ts';
 import {
   applyProjectionChange,
   checkChange,

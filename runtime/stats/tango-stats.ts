@@ -8,7 +8,7 @@ import { type ProcessTable, processOf } from '../../shared-memory/process-table.
 import type { ThreadIndex } from '../../shared-memory/thread-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import type { LogClient } from '../log/log-client.ts';
-import { dataBytesMax } from '../objects/checkpoints/space-budget.ts';
+import { dataBytesMax } from '../objects/compaction/space-budget.ts';
 import type { Recovered } from '../store/disk-store.ts';
 import type { ProcessStats } from '../store/locks/process-files.ts';
 import type { StateSizes } from './state-sizes.ts';

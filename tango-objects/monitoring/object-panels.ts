@@ -8,7 +8,7 @@ import { formatAge } from '../../runtime/dashboard/format.ts';
 import { type Html, html } from '../../runtime/dashboard/html.ts';
 import type { ObjectPanels } from '../../runtime/dashboard/panels.ts';
 import type { LogClient } from '../../runtime/log/log-client.ts';
-import { dataBytesMax } from '../../runtime/objects/checkpoints/space-budget.ts';
+import { dataBytesMax } from '../../runtime/objects/compaction/space-budget.ts';
 import { isSameProcess, processOf } from '../../shared-memory/process-table.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import { entriesLink } from './entries-page.ts';

@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { lowestIteratorPin } from '../../runtime/log/pins.ts';
 import { PendingTrims } from '../../runtime/log/trims.ts';
-import type { FileViews } from '../../runtime/objects/checkpoints/file-views.ts';
+import type { FileViews } from '../../runtime/objects/tables/file-views.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { until } from '../../shared-memory/testing/within.ts';
 import type { Tango } from '../tango.ts';

@@ -7,22 +7,31 @@
  * relocation, and no state from another thread. If this thread dies, it leaves only entries without effect.
  */
 import { CHECKPOINTS_ID, INTERIMS_ID, type Section } from '../base/checkpoint-index.ts';
+import type { Player } from '../base/player.ts';
 import { encodeInterim, type InterimEntry, recentInterims } from '../playback/interims-in-log.ts';
 import { type Position, type Procedure, publish, untilDurableOrRejected } from '../records/log.ts';
+import type { ObjectId } from '../records/record.ts';
 import type { CheckpointTools } from './checkpoint-run.ts';
-import type { InterimSchedule } from './interim-schedule.ts';
 import { overtakenError, RecordAppender } from './record-appender.ts';
 import type { CheckpointContext } from './state-encoder.ts';
+
+/** Selects the views to write. See UnsavedChanges. */
+export interface InterimViews {
+  readonly full: Position | undefined;
+  includes(object: ObjectId, player: Player): boolean;
+}
 
 export class InterimRun {
   readonly #context: CheckpointContext;
   readonly #tools: CheckpointTools;
+  readonly #views: InterimViews;
   /** The position at which the views were captured, and what the last full checkpoint covered then. */
   #captured: { readonly covered: Position; readonly full: Position } | undefined;
 
-  constructor(context: CheckpointContext, tools: CheckpointTools) {
+  constructor(context: CheckpointContext, tools: CheckpointTools, views: InterimViews) {
     this.#context = context;
     this.#tools = tools;
+    this.#views = views;
   }
 
   /**
@@ -53,11 +62,11 @@ export class InterimRun {
   }
 
   /** Called when playback reaches this thread's mark, unless another process has the turn. */
-  onMark(covered: Position, schedule: InterimSchedule): void {
-    const { full } = schedule;
+  onMark(covered: Position): void {
+    const { full } = this.#views;
     if (this.#captured !== undefined || full === undefined) return;
     const players = [...this.#context.playback.players];
-    const excluded = players.filter(([object, player]) => !schedule.includes(object, player));
+    const excluded = players.filter(([object, player]) => !this.#views.includes(object, player));
     this.#tools.encoder.captureHosted(new Map(excluded).keys(), full);
     this.#captured = { covered, full };
   }

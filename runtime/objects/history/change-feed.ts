@@ -4,7 +4,6 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
 import { decodeSummary } from '../base/checkpoint-index.ts';
 import { checkNotHidden, UPGRADES_NAME } from '../base/object-type.ts';
-import type { IteratorPins } from '../checkpoints/iterator-pins.ts';
 import type { Directory, DirectoryEntry } from '../hosting/directory.ts';
 import type { HostedObjects } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
@@ -41,6 +40,7 @@ import {
   type Update,
 } from '../records/record.ts';
 import { isUnchanged } from '../records/trimmed-range.ts';
+import type { IteratorPins } from '../tables/iterator-pins.ts';
 import { decodeKey } from '../values/object-key.ts';
 import { decodeValue } from '../values/value-codec.ts';
 

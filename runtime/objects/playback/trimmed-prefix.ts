@@ -4,7 +4,7 @@
  *
  * On disk and in etcd, changes of objects are trimmed only below a checkpoint, which stays in the log. So a
  * log without a checkpoint has all of them. The exceptions leave an entry in the stream LOST_OBJECT_ID
- * (checkpoints/lost-changes.ts). Earlier versions wrote no such entry, so the remaining entries must also be
+ * (trims/lost-changes.ts). Earlier versions wrote no such entry, so the remaining entries must also be
  * consistent with a log that has lost nothing.
  */
 import { STREAMS_MAX } from '../../../actors/config.ts';

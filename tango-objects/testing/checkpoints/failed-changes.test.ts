@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { LinkKind } from '../../../runtime/log/client-options.ts';
-import { DataQuota } from '../../../runtime/objects/checkpoints/data-quota.ts';
+import { DataQuota } from '../../../runtime/objects/limits/data-quota.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../../tango.ts';
 import { expireSession, OpenedLogs, viewsOf } from '../support/opened-logs.ts';

@@ -1,7 +1,9 @@
 /** Tests interim checkpoints with races, deaths, damage and a lack of space. SEED=n chooses the changes. */
+
 import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { whatIsDue } from '../../../runtime/objects/compaction/schedule.ts';
 import { recentInterims } from '../../../runtime/objects/playback/interims-in-log.ts';
 import { checkpointStreams } from '../../../runtime/recovery/stream-checkpointer.ts';
 import { SEED, someOf } from '../../../shared-memory/testing/amounts.ts';
@@ -35,12 +37,19 @@ const SUPPORT = import.meta.url.replace('interim-faults.test', 'interim-store');
 /** No turn of a stalled checkpoint expires during a test. */
 const SHARED = { processes: true, sessionTimeoutMs: 120_000 };
 
+/** Whether an interim checkpoint would be due if it had the space and the turn. */
+function isInterimDue({ tango }: InterimStore): boolean {
+  const { unsaved, compaction } = viewsOf(tango);
+  const state = { ...compaction.watch.state(), spare: Infinity, unsaved: unsaved.measure(false) };
+  return whatIsDue(state).interim === 'changes';
+}
+
 /** Makes an interim checkpoint due while another process has the turn. */
 async function checkNoFurtherMark(store: InterimStore): Promise<void> {
-  const { checkpointer, compaction, run } = viewsOf(store.tango);
+  const { compaction, run } = viewsOf(store.tango);
   const { appends } = store.tango.stats().thread;
   await apply(store.tango, store.plan(60));
-  await until('the changes suffice', () => checkpointer.interims.dueBytes(false) > 0);
+  await until('the changes suffice', () => isInterimDue(store));
   await run(compaction.run());
   await settled(store.tango);
   equal(store.tango.stats().thread.appends, appends + 1);
@@ -180,9 +189,9 @@ test('a view that finds damage in a delta later is reloaded without it', async (
   };
   equal((await warningsOf('TANGO_STORE_DAMAGED', read)).length, 1);
   equal(await deltasOf(store.tango), 0);
-  const { checkpointer, client, playback, run } = viewsOf(store.tango);
+  const { unsaved, client, playback, run } = viewsOf(store.tango);
   const known = recentInterims(client);
-  const index = await run(known.newest(playback.loader, checkpointer.interims.full!, Infinity));
+  const index = await run(known.newest(playback.loader, unsaved.full!, Infinity));
   ok(known.usable(index).size < index!.sections.length, 'no later view uses the delta');
   await store.check();
 });
@@ -222,12 +231,9 @@ test('there is no interim checkpoint if the history needs the space', async () =
   const logBytes = 4 * 2 ** 20;
   const store = await InterimStore.filled(logs, { logBytes, historyBytes: logBytes });
   const [interims] = await checkpointsDuring(async () => {
-    const { checkpointer, compaction, run } = viewsOf(store.tango);
+    const { compaction, run } = viewsOf(store.tango);
     await apply(store.tango, store.plan(100));
-    await until(
-      'the changes suffice',
-      () => checkpointer.interims.dueBytes(false) > 0 || compaction.isRunning,
-    );
+    await until('the changes suffice', () => isInterimDue(store) || compaction.isRunning);
     await run(compaction.run());
     await settled(store.tango);
   });

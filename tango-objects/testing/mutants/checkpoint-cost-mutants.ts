@@ -1,7 +1,7 @@
 /** Mutants of the rules for what a checkpoint may cost, each with the test that must catch it. */
 import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
-const TRIMMER = 'runtime/objects/checkpoints/history-trimmer';
+const TRIMMER = 'runtime/objects/trims/history-trimmer';
 const APPENDER = 'runtime/objects/checkpoints/record-appender';
 const RELOCATION = 'runtime/objects/checkpoints/relocation';
 const DISK_QUEUE = 'runtime/objects/checkpoints/disk-queue';

@@ -2,9 +2,9 @@
 import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const RUN = 'runtime/objects/checkpoints/interim-run';
-const SCHEDULE = 'runtime/objects/checkpoints/interim-schedule';
+const SCHEDULE = 'runtime/objects/compaction/schedule';
+const UNSAVED = 'runtime/objects/compaction/unsaved-changes';
 const ELECTION = 'runtime/objects/checkpoints/checkpoint-election';
-const COMPACTION = 'runtime/objects/checkpoints/compaction';
 const IN_LOG = 'runtime/objects/playback/interims-in-log';
 const PLAYBACK = 'runtime/objects/playback/playback';
 const DELTAS = 'tango-objects/testing/interims/deltas';
@@ -23,14 +23,14 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
   {
     what: 'an interim checkpoint does not wait for its share of time',
     file: SCHEDULE,
-    edits: [['cost > BYTES_PER_MS_MAX * (nowMs - sinceMs)', 'false']],
+    edits: [['unsaved.cost <= INTERIM_BYTES_PER_MS_MAX * unsaved.ageMs', 'true']],
     seenBy: [SCHEDULE],
   },
   {
     what: 'a failed interim checkpoint is repeated at once',
-    file: SCHEDULE,
+    file: UNSAVED,
     edits: [['writer === client.incarnation &&', 'false &&']],
-    seenBy: [SCHEDULE],
+    seenBy: [UNSAVED],
   },
   {
     what: 'the later of two racing interim marks is valid',
@@ -46,7 +46,7 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a thread appends interim marks while another process has the turn',
-    file: COMPACTION,
+    file: 'runtime/objects/compaction/log-watch',
     edits: [['checkpointer.turns.allowsInterim(client.incarnation)', 'true']],
     seenBy: [FAULTS, 'racing marks'],
   },
@@ -88,14 +88,14 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'an interim checkpoint counts as history',
-    file: 'runtime/objects/checkpoints/history-trimmer',
+    file: 'runtime/objects/trims/history-trimmer',
     edits: [['bytes -= size', 'bytes -= 0']],
     seenBy: [FAULTS, 'as history'],
   },
   {
     what: 'an interim checkpoint uses the space of the history',
-    file: COMPACTION,
-    edits: [['bytes + this.#historySpace', 'bytes']],
+    file: SCHEDULE,
+    edits: [['costMax + history *', 'costMax + 0 *']],
     seenBy: [FAULTS, 'the history needs the space'],
   },
   {
@@ -106,14 +106,19 @@ export const INTERIM_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'close() writes a delta that omits many changes',
-    file: SCHEDULE,
+    file: UNSAVED,
     edits: [['OMITTED_ENTRIES_MAX))', 'Infinity))']],
     seenBy: [DELTAS, 'would omit many changes'],
   },
   {
     what: 'close() prefers a delta that does not fit',
-    file: COMPACTION,
-    edits: [['this.#fitsInterim(checkpointer.interims.dueBytes(true)) &&', '']],
+    file: SCHEDULE,
+    edits: [
+      [
+        'close.prefersInterim && leavesSpaceForHistory(log, log.unsaved.cost)',
+        'close.prefersInterim',
+      ],
+    ],
     seenBy: [DELTAS, 'only that has space'],
   },
   {

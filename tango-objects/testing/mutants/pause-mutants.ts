@@ -2,8 +2,8 @@
 import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
 
 const REGISTRY = 'actors/table-registry';
-const TRIMMER = 'runtime/objects/checkpoints/history-trimmer';
-const COMPACTION = 'runtime/objects/checkpoints/compaction';
+const TRIMMER = 'runtime/objects/trims/history-trimmer';
+const SCHEDULE = 'runtime/objects/compaction/schedule';
 const RULES = 'tango-objects/testing/checkpoints/compaction-rules';
 const FIRST_TRIM = 'tango-objects/testing/disk/first-trim';
 
@@ -16,14 +16,14 @@ export const PAUSE_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a log in memory writes checkpoints as often as a store',
-    file: COMPACTION,
-    edits: [['isStored ? 0', 'true ? 0']],
+    file: SCHEDULE,
+    edits: [["place !== 'memory'", 'true']],
     seenBy: [RULES, 'a log in memory writes fewer'],
   },
   {
     what: 'a store waits for as much garbage as a log in memory',
-    file: COMPACTION,
-    edits: [['isStored ? 0', 'false ? 0']],
+    file: SCHEDULE,
+    edits: [["place !== 'memory'", 'false']],
     seenBy: [RULES, 'a store does not'],
   },
   {

@@ -3,7 +3,6 @@ import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts'
 
 const DEPENDENCIES = 'runtime/objects/changes/read-dependencies';
 const OUTBOX = 'runtime/objects/changes/outbox';
-const COMPACTION = 'runtime/objects/checkpoints/compaction';
 const DRAIN = 'runtime/drain';
 const DEFERRED = 'runtime/log/deferred-space';
 const SPACE = 'runtime/log/file-space';
@@ -58,7 +57,7 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a read waits for an overdue checkpoint',
-    file: COMPACTION,
+    file: 'runtime/objects/limits/backpressure',
     edits: [['client.waitingReads > 0', 'false']],
     seenBy: [READS, 'an overdue checkpoint'],
   },
@@ -100,8 +99,8 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
   },
   {
     what: 'a change waits for a new index',
-    file: COMPACTION,
-    edits: [['!this.#context.largeViews.lacksOptionalBytes', 'true']],
+    file: 'runtime/objects/compaction/compaction',
+    edits: [["reason !== 'index'", 'true']],
     seenBy: [INDEXES, 'does not make a change wait'],
   },
   {

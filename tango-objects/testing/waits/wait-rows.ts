@@ -1,4 +1,4 @@
-/** One situation for each row of architecture.md#what-makes-a-change-wait, except for etcd. */
+/** The situations in which a change waits, for the rows of architecture.md#what-makes-a-change-wait. */
 import { ANY_STREAM } from '../../../runtime/objects/playback/priority.ts';
 import { streamOf } from '../../../runtime/objects/records/record.ts';
 import type { Views } from '../../../runtime/objects/views.ts';
@@ -91,6 +91,26 @@ function withOtherWriter(hold: (other: Views) => () => void): Wait {
     },
   };
 }
+
+/** The situations of each row. All are in WAITS, except for etcd. */
+export const ROWS: Readonly<Record<string, readonly string[]>> = {
+  batching: ['batching', 'call order', 'rounds', 'mailbox window'],
+  playback: ['playback'],
+  'time slice': ['time slice'],
+  'background work': ['background work', 'pacing'],
+  priority: [
+    ...['priority for one object', 'priority over all threads'],
+    ...['priority to catch up', "a consumer's share"],
+  ],
+  'write lock': ['reservation', 'write lock'],
+  backpressure: [
+    ...['waiting entries', 'overdue checkpoint', 'file growth', 'measurement'],
+    ...['backpressure', 'interim checkpoint', 'tables in the file'],
+  ],
+  'grant limit': ['backlog', 'grant window', 'sync before a write'],
+  durability: ['durability', 'etcd'],
+  reconfiguration: ['reconfiguration'],
+};
 
 export const WAITS: Readonly<Record<string, Wait>> = {
   batching: {},

@@ -11,7 +11,7 @@ import { until } from '../../../shared-memory/testing/within.ts';
 import { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 import { outcomeOf, SlowStore, shortenDrain } from './slow-store.ts';
-import { VALUE, WAITS, type Wait } from './wait-rows.ts';
+import { ROWS, VALUE, WAITS, type Wait } from './wait-rows.ts';
 
 const ARCHITECTURE = new URL('../../../../docs/internals/architecture.md', import.meta.url);
 
@@ -22,7 +22,8 @@ test('each row of the table has a test', () => {
   const section = readFileSync(ARCHITECTURE, 'utf8').split('## What makes a change wait')[1];
   const cells = section.split('\n## ')[0].match(/(?<=^\| )[^|*]+(?= \|.*` \|$)/gm) ?? [];
   const names = cells.map((cell) => cell.replace(/\[(.+)\]\(.+\)/, '$1'));
-  deepEqual(names, [...Object.keys(WAITS), 'etcd']);
+  deepEqual(names, Object.keys(ROWS));
+  deepEqual(Object.values(ROWS).flat().sort(), [...Object.keys(WAITS), 'etcd'].sort());
 });
 
 async function checkRules(wait: Wait, isAttached: boolean, closer: 'writer' | 'owner') {

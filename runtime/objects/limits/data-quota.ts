@@ -13,15 +13,13 @@ import { TangoError } from '../../../common/tango-error.ts';
 import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { OBJECT_BYTES } from '../base/state-growth.ts';
+import type { Checkpointer } from '../checkpoints/checkpointer.ts';
+import { expireDue } from '../checkpoints/due-entries.ts';
+import type { Compaction } from '../compaction/compaction.ts';
+import { DATA_SHARE, dataBytesMax, type SpaceBudget } from '../compaction/space-budget.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { dataLimitError } from '../records/change-errors.ts';
-import {
-  describeSizes,
-  failedDiskError,
-  isDiskFullError,
-  type Procedure,
-  pause,
-} from '../records/log.ts';
+import { describeSizes, isDiskFullError, type Procedure, pause } from '../records/log.ts';
 import {
   BATCH_HEADER_BYTES,
   isLinked,
@@ -30,11 +28,7 @@ import {
   RecordKind,
 } from '../records/record.ts';
 import type { Backpressure, ChangeUse, SpaceErrors, SpaceNeeds } from './backpressure.ts';
-import type { Checkpointer } from './checkpointer.ts';
-import type { Compaction } from './compaction.ts';
-import { expireDue } from './due-entries.ts';
 import { type Growth, growthsOf } from './growth.ts';
-import { DATA_SHARE, dataBytesMax, type SpaceBudget } from './space-budget.ts';
 
 /** Above this share of dataBytesMax(), every change is tracked and a warning is emitted once. */
 const NEAR_SHARE = 0.8;
@@ -48,7 +42,7 @@ const RETRY_MS = 10;
 
 interface QuotaContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
-  readonly compaction: Pick<Compaction, 'isOn' | 'isOverdue' | 'catchUp' | 'runForSpace'>;
+  readonly compaction: Pick<Compaction, 'isOn' | 'runForSpace'>;
   readonly budget: SpaceBudget;
   readonly backpressure: Backpressure;
   readonly hosted: {
@@ -88,14 +82,10 @@ export class DataQuota {
     context.client.fileSpace.compact = () => this.#compactForAppend();
   }
 
-  /**
-   * Whether changes of `bytes` must pass rejectionsOf(), because the quota or the log's capacity is near, or
-   * they have to wait for an overdue checkpoint or for earlier calls of `log.append`.
-   */
+  /** Whether changes of `bytes` must pass rejectionsOf(), because the quota is near or they may wait. */
   isNear(bytes: number): boolean {
     const { client, compaction, backpressure } = this.#context;
-    if (!client.waitingAppends.isEmpty) return true;
-    if (backpressure.lacksSpace(bytes) || compaction.isOverdue()) return true;
+    if (backpressure.mustWait(bytes)) return true;
     if (!compaction.isOn) return false;
     const [data, max] = [client.memory.usage.data(), dataBytesMax(client)];
     return data.bytes + bytes > NEAR_SHARE * max || data.bytes + data.untrackedBytes + bytes > max;
@@ -136,13 +126,9 @@ export class DataQuota {
   /** Waits until the log has space for the changes of one entry. Returns each rejected change's error. */
   *rejectionsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
     const { client, compaction, backpressure } = this.#context;
-    yield* client.waitingAppends.untilEarlierEnded();
-    yield* compaction.catchUp();
     const allBytes = changes.reduce((sum, { bytes }) => sum + bytes, BATCH_HEADER_BYTES);
     // Allocate FIRST, because a quota that this reveals lowers the data limit.
-    const failure =
-      (allBytes <= dataBytesMax(client) && (yield* backpressure.allocate(allBytes))) ||
-      failedDiskError(client);
+    const failure = yield* backpressure.prepare(allBytes);
     if (failure) return new Map(changes.map((change) => [change, failure]));
     if (client.fileSpace.isOn && this.tryAccept(allBytes)) return new Map();
     let growths = yield* this.#growthsOf(changes);

@@ -1,11 +1,22 @@
 /**
- * Makes changes wait while the log has no space for them. Compaction normally stays ahead of the changes, so
- * a change waits only if changes have outrun the checkpoints, or if a hold prevents trimming. In a store, an
- * accepted change holds a claim on the file's space (runtime/log/file-space.ts).
+ * Makes changes wait for space. Compaction and the file's growth normally stay ahead of the changes. If they
+ * do not, mustWait() closes the fast path, and the changes of an entry wait for these things, in this order:
+ *
+ *   prepare()     1. earlier entries of `log.append` that wait for the file (log/waiting-appends.ts)
+ *                 2. a checkpoint that was already due at this thread's first check
+ *                 3. the growth of the file (log/file-space.ts)
+ *   data-quota.ts 4. a measurement of the data, if the decision to reject a change depends on it
+ *   makeSpace()   5. checkpoints and trims, until the log is within its limits (compaction/space-budget.ts)
+ *
+ * In a store, an accepted change then holds a claim on the file's space.
  */
 import { TangoError } from '../../../common/tango-error.ts';
+import type { Compaction } from '../compaction/compaction.ts';
+import type { LogGarbage } from '../compaction/log-garbage.ts';
+import { dataBytesMax, type SpaceBudget } from '../compaction/space-budget.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import {
+  failedDiskError,
   lowestHold,
   OVERSHOOT,
   type Position,
@@ -13,10 +24,8 @@ import {
   pause,
   SPACE_WAIT_MS_MAX,
   type SpaceUse,
+  untilRejected,
 } from '../records/log.ts';
-import type { Compaction } from './compaction.ts';
-import type { LogGarbage } from './log-garbage.ts';
-import type { SpaceBudget } from './space-budget.ts';
 
 const POLL_MS = 1;
 
@@ -28,7 +37,10 @@ export type SpaceErrors = Partial<Record<ChangeUse, TangoError>>;
 interface BackpressureContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly garbage: LogGarbage;
   readonly budget: SpaceBudget;
-  readonly compaction: Pick<Compaction, 'isOn' | 'isRunning' | 'isWriting' | 'runForSpace'>;
+  readonly compaction: Pick<
+    Compaction,
+    'isOn' | 'isRunning' | 'isWriting' | 'isOverdue' | 'run' | 'runForSpace'
+  >;
 }
 
 export class Backpressure {
@@ -44,17 +56,10 @@ export class Backpressure {
     this.#context = context;
   }
 
-  /**
-   * Whether a change of `bytes` would exceed the log's size limit or use space that the next checkpoint
-   * needs, or the storage units are running out of slots.
-   */
-  lacksSpace(bytes: number, growth = bytes): boolean {
-    const { client, budget, compaction } = this.#context;
-    const { space, fileSpace } = client;
-    return (
-      fileSpace.bytesFor(this.#withGrowth(bytes, growth)) + budget.reservedBytes() > space.free() ||
-      budget.exceedsLimit(bytes, compaction.isOn && compaction.isWriting ? OVERSHOOT : 1)
-    );
+  /** Whether changes of `bytes` may have to wait, apart from the growth of the file. */
+  mustWait(bytes: number): boolean {
+    const { client, compaction } = this.#context;
+    return !client.waitingAppends.isEmpty || this.#lacksSpace(bytes) || compaction.isOverdue();
   }
 
   /** Claims the space for an entry of `bytes` that may all be new data, if the file has ample space. */
@@ -65,15 +70,25 @@ export class Backpressure {
     return isClaimed;
   }
 
-  /** Grows the file so that tryClaim() succeeds, if possible. Returns any error except a lack of space. */
-  *allocate(bytes: number): Procedure<TangoError | undefined> {
+  /** Performs steps 1 to 3, after which tryClaim() may succeed. Returns any error except a lack of space. */
+  *prepare(bytes: number): Procedure<TangoError | undefined> {
+    const { client, budget, compaction } = this.#context;
+    yield* client.waitingAppends.untilEarlierEnded();
+    // A program that always exits soon after its first change would otherwise never finish a checkpoint.
+    if (compaction.isOverdue()) {
+      // A failed checkpoint does not concern the change that waits.
+      client.run(compaction.run(), { done: () => {}, failed: () => {} });
+      yield* untilRejected(client, () => !compaction.isOverdue() || client.waitingReads > 0);
+    }
     try {
-      this.#context.budget.publishCheckpointBytes();
-      return void (yield* this.#context.client.fileSpace.allocate(this.#withGrowth(bytes, bytes)));
+      budget.publishCheckpointBytes();
+      if (bytes <= dataBytesMax(client))
+        yield* client.fileSpace.allocate(this.#withGrowth(bytes, bytes));
     } catch (error) {
       if (error instanceof TangoError) return error;
       throw error;
     }
+    return failedDiskError(client);
   }
 
   release(): void {
@@ -119,7 +134,7 @@ export class Backpressure {
     let endMs = client.context.now() + SPACE_WAIT_MS_MAX;
     // Stop waiting if the disk rejects writes. The append reports that error.
     for (; sequencer.rejectReason() === 0; yield* pause(POLL_MS)) {
-      if (!this.lacksSpace(bytes, growth) && (yield* claim())) return true;
+      if (!this.#lacksSpace(bytes, growth) && (yield* claim())) return true;
       const [tail, trimMark, start] = [client.tail(), sequencer.trimMark(), garbage.start];
       const wasWriting = compaction.isWriting;
       // Only playback shows that another thread or process has finished its checkpoint.
@@ -129,7 +144,7 @@ export class Backpressure {
       else if (!fileSpace.isOn || budget.exceedsLimit(bytes, 1)) return false;
       // Read this BEFORE the space, which may be freed at any moment.
       const isFreeing = space.isReclaiming() || fileSpace.claimedBytes() > 0;
-      if (!this.lacksSpace(bytes, growth) && (yield* claim())) return true;
+      if (!this.#lacksSpace(bytes, growth) && (yield* claim())) return true;
       // There is no timeout as long as some thread is making progress. A checkpoint that another thread has
       // finished during this round counts, because the trim that follows it may still be missing.
       const hasMoved = sequencer.trimMark() !== trimMark || garbage.start !== start;
@@ -158,6 +173,19 @@ export class Backpressure {
       if (this.#stuckAt === state) return false;
     }
     return true;
+  }
+
+  /**
+   * Whether a change of `bytes` would exceed the log's size limit or use space that the next checkpoint
+   * needs, or the storage units are running out of slots.
+   */
+  #lacksSpace(bytes: number, growth = bytes): boolean {
+    const { client, budget, compaction } = this.#context;
+    const { space, fileSpace } = client;
+    return (
+      fileSpace.bytesFor(this.#withGrowth(bytes, growth)) + budget.reservedBytes() > space.free() ||
+      budget.exceedsLimit(bytes, compaction.isOn && compaction.isWriting ? OVERSHOOT : 1)
+    );
   }
 
   /**

@@ -6,17 +6,12 @@
  */
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
+import { RecordAppender } from '../checkpoints/record-appender.ts';
+import type { CheckpointContext } from '../checkpoints/state-encoder.ts';
 import { lowestReferenceIn } from '../playback/checkpoints-in-log.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
-import { RecordAppender } from './record-appender.ts';
-import type { CheckpointContext } from './state-encoder.ts';
 
-/**
- * A checkpoint is due when the garbage is this many times its cost. Checkpoints then add at most half to
- * the bytes written, and a restart reads at most three times the data, or the data plus the minimum garbage.
- */
-export const GARBAGE_PER_COST = 2;
 /** A checkpoint needs at least this much garbage: the smaller of a size and a share of the capacity. */
 export const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
 const GARBAGE_SHARE_MIN = 1 / 32;

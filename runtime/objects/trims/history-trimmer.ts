@@ -1,5 +1,8 @@
 /** Trims the log, automatically according to `historyBytes`, and on request for `tango.forget`. */
+import { nominalBytes } from '../../../actors/log-memory.ts';
 import type { CheckpointTable, PositionedSummary } from '../base/checkpoint-table.ts';
+import { replacedBy, replacedTo } from '../checkpoints/replaced-range.ts';
+import type { CheckpointContext } from '../checkpoints/state-encoder.ts';
 import { KnownCheckpoints, newestCheckpoint } from '../playback/checkpoints-in-log.ts';
 import { KnownInterims } from '../playback/interims-in-log.ts';
 import { damagedPosition } from '../records/entry-loader.ts';
@@ -15,10 +18,10 @@ import {
   trimPrefix,
 } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
-import { replacedBy, replacedTo } from './replaced-range.ts';
-import type { CheckpointContext } from './state-encoder.ts';
 import { TableWait } from './table-wait.ts';
 
+/** By default, the history's share of the log is `compaction.trigger`, clamped to these bounds. */
+const [HISTORY_SHARE_MIN, HISTORY_SHARE_MAX] = [1 / 4, 7 / 16];
 const TABLE_POLL_MS = 2;
 /**
  * The most bytes of the log that #followCheckpoints() searches at once.
@@ -27,8 +30,8 @@ const TABLE_POLL_MS = 2;
 const FOLLOWED_BYTES_MAX = 16 * 2 ** 20;
 
 export class HistoryTrimmer {
+  readonly historyBytes: number;
   readonly #context: CheckpointContext;
-  readonly #historyBytes: number;
   readonly #checkpoints = new KnownCheckpoints();
   readonly #interims: KnownInterims;
   /** Checkpoints below this position cannot be found, because the file is damaged there. */
@@ -39,9 +42,13 @@ export class HistoryTrimmer {
    */
   readonly #replaced = new Map<Position, Position>();
 
-  constructor(context: CheckpointContext, historyBytes: number) {
+  /** @param trigger The option `compaction.trigger`. */
+  constructor(context: CheckpointContext, trigger: number) {
+    const { memory, space } = context.client;
+    const share = Math.max(HISTORY_SHARE_MIN, Math.min(trigger, HISTORY_SHARE_MAX));
     this.#context = context;
-    this.#historyBytes = historyBytes;
+    this.historyBytes =
+      memory.sizes.historyBytes ?? share * nominalBytes(memory.sizes) * space.chains;
     this.#interims = new KnownInterims(context.client);
   }
 
@@ -65,10 +72,10 @@ export class HistoryTrimmer {
    */
   *trim(isTooLong: (from: Position) => boolean, isUrgent?: () => boolean): Procedure<void> {
     const { client } = this.#context;
-    if (client.space.used() < this.#historyBytes) yield* this.#followCheckpoints();
+    if (client.space.used() < this.historyBytes) yield* this.#followCheckpoints();
     const trimMark = client.memory.sequencer.trimMark();
     const isForced = isTooLong(trimMark);
-    if (client.space.used() < this.#historyBytes && !isForced) return;
+    if (client.space.used() < this.historyBytes && !isForced) return;
     // Read the tail BEFORE the search, which may miss the marks above it.
     const tail = client.tail();
     const { needed, isComplete } = yield* this.#neededForHistory(trimMark, tail);
@@ -120,7 +127,7 @@ export class HistoryTrimmer {
       for (const [at, size] of interims) if (at > checkpoint.position && at < end) bytes -= size;
       history += Math.max(0, bytes);
       end = checkpoint.covered;
-      isComplete = history >= this.#historyBytes && checkpoint.covered <= pin;
+      isComplete = history >= this.historyBytes && checkpoint.covered <= pin;
     }
     return { needed: needed.reverse(), isComplete };
   }
@@ -180,7 +187,7 @@ export class HistoryTrimmer {
    */
   *#followCheckpoints(): Procedure<void> {
     const { space, memory } = this.#context.client;
-    if (!memory.sizes.hasWindow || this.#historyBytes === Number.POSITIVE_INFINITY) return;
+    if (!memory.sizes.hasWindow || this.historyBytes === Number.POSITIVE_INFINITY) return;
     const written = memory.usage.total() - memory.fileUsage.openedTotal();
     const unread = space.used(Math.max(this.#checkpoints.end, memory.sequencer.trimMark()));
     if (unread <= Math.min(2 * written, FOLLOWED_BYTES_MAX)) yield* this.#table();

@@ -1,5 +1,6 @@
 /** Finds the range of a store's log that the current state of the objects depends on, and verifies it. */
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
+import { replacedBy } from '../checkpoints/replaced-range.ts';
 import { KnownCheckpoints, sectionsOf } from '../playback/checkpoints-in-log.ts';
 import { recentInterims } from '../playback/interims-in-log.ts';
 import { EntryLoader } from '../records/entry-loader.ts';
@@ -10,8 +11,8 @@ import {
   pause,
   StreamReader,
 } from '../records/log.ts';
-import { GARBAGE_BYTES_MIN, GARBAGE_PER_COST } from './log-garbage.ts';
-import { replacedBy } from './replaced-range.ts';
+import { GARBAGE_BYTES_MIN } from './log-garbage.ts';
+import { GARBAGE_PER_COST } from './schedule.ts';
 
 /**
  * The search for the newest checkpoint starts at the tail, and extends by this factor in each round. This

@@ -12,6 +12,10 @@ import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { FEED_WAIT_MS_MAX } from '../../../shared-memory/view-table.ts';
 import { NO_DIGEST } from '../base/object-state.ts';
 import { DUE_OPERATIONS, SESSION_ENDS } from '../base/state-growth.ts';
+import type { Checkpointer } from '../checkpoints/checkpointer.ts';
+import { endDeadSessions, expireDue } from '../checkpoints/due-entries.ts';
+import { replacedTo } from '../checkpoints/replaced-range.ts';
+import type { CheckpointContext } from '../checkpoints/state-encoder.ts';
 import { lastSections } from '../playback/checkpoints-in-log.ts';
 import {
   fillPosition,
@@ -30,11 +34,7 @@ import {
 import { type BatchRecord, isRelocation, type ObjectId, RecordKind } from '../records/record.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
 import type { Sessions } from '../sessions/sessions.ts';
-import type { Checkpointer } from './checkpointer.ts';
-import { endDeadSessions, expireDue } from './due-entries.ts';
 import type { HistoryTrimmer } from './history-trimmer.ts';
-import { replacedTo } from './replaced-range.ts';
-import type { CheckpointContext } from './state-encoder.ts';
 
 /** How long a transaction, a backup or another process may keep the old entries in use. */
 const WAIT_MS_MAX = 6000;

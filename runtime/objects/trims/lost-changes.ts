@@ -5,13 +5,13 @@
 import { NO_SEQUENCER } from '../../../actors/projection.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { CHECKPOINTS_ID, DIRECTORY_ID, LOST_OBJECT_ID } from '../base/checkpoint-index.ts';
+import { RecordAppender } from '../checkpoints/record-appender.ts';
 import { newestCheckpoint } from '../playback/checkpoints-in-log.ts';
 import { isDirectoryTrimmedInMemory, positionsOf } from '../playback/trimmed-prefix.ts';
 import { damagedPosition, EntryLoader } from '../records/entry-loader.ts';
 import { lowestRequiredPosition } from '../records/large-record.ts';
 import { type LogClient, type Position, type Procedure, TimeSlice } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
-import { RecordAppender } from './record-appender.ts';
 
 /** Call it BEFORE a backup or a migration reads the tail. The copy would otherwise appear to be complete. */
 export function* recordLossInMemory(client: LogClient): Procedure<void> {

@@ -1,29 +1,14 @@
-/**
- * Decides when a thread writes an interim checkpoint (protocol.md#interim-checkpoints). The rule is a
- * promise:
- *
- *   With `cacheBytes`, one is due when a new view would have to play 8 MiB of changes, and the thread that
- *   made the last change writes it. It waits until the entries that it would write amount to at most 2 MiB
- *   for each second since the previous checkpoint, so a writer that changes distinct entries faster gets
- *   none. close() writes one for 1 MiB of changes, and does not wait.
- */
+/** Counts the changes of this thread's views that no checkpoint has yet (protocol.md#interim-checkpoints). */
 import { isSameProcess } from '../../../shared-memory/process-table.ts';
 import { type CheckpointIndex, DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import { TABLE_DIGEST } from '../base/object-state.ts';
 import type { Player, Unsaved } from '../base/player.ts';
+import type { CheckpointContext } from '../checkpoints/state-encoder.ts';
 import { mayUseInterims } from '../playback/interims-in-log.ts';
 import { type Position, type Procedure, StreamReader } from '../records/log.ts';
 import { type ObjectId, streamOf } from '../records/record.ts';
-import { GARBAGE_PER_COST } from './log-garbage.ts';
-import type { CheckpointContext } from './state-encoder.ts';
+import { GARBAGE_PER_COST, type LogState } from './schedule.ts';
 
-/** The changes that make an interim checkpoint due, as multiples of the threshold for tables. */
-const [THRESHOLDS, THRESHOLDS_AT_CLOSE] = [2, 1 / 4];
-/**
- * At this rate, interim checkpoints and their rebases use up to about a quarter of a thread. Half of it would
- * double the changes that a busy service plays at a restart.
- */
-const BYTES_PER_MS_MAX = (2 * 2 ** 20) / 1000;
 /**
  * A table gets a delta only for changes of this share of the threshold, because each delta makes every thread
  * rebase the view, replace its shared caches and collect garbage.
@@ -36,9 +21,9 @@ const OMITTED_ENTRIES_MAX = 128;
 
 type Recorded = Pick<CheckpointIndex, 'covered' | 'sections'>;
 
-export class InterimSchedule {
-  /** Whether the last call of dueBytes() has found that only more time is needed. Read-only outside. */
-  isWaiting = false;
+export const NOTHING_UNSAVED: LogState['unsaved'] = { bytes: 0, cost: 0, ageMs: 0 };
+
+export class UnsavedChanges {
   /** What the last full checkpoint covers, unless no interim checkpoint may follow it. Read-only outside. */
   full: Position | undefined;
   readonly #context: CheckpointContext;
@@ -49,12 +34,10 @@ export class InterimSchedule {
     this.#context = context;
   }
 
-  /** Estimates the size of the interim checkpoint that is due, without merges. Returns 0 if none is due. */
-  dueBytes(isClosing: boolean): number {
+  /** Returns the changes that this thread has to save, and their checkpoint's size without merges. */
+  measure(isClosing: boolean): LogState['unsaved'] {
     const { client, playback } = this.#context;
-    const { tableBytesMin = Infinity } = client.memory.sizes;
-    this.isWaiting = false;
-    if (this.full === undefined) return 0;
+    if (this.full === undefined) return NOTHING_UNSAVED;
     const nowMs = client.context.now();
     let [changes, cost, sinceMs] = [0, 0, nowMs];
     for (const [object, player] of playback.players) {
@@ -67,9 +50,7 @@ export class InterimSchedule {
       else cost += bytes * Math.min(1, entries / unsaved.updates);
       sinceMs = Math.min(sinceMs, (unsaved.sinceMs ??= nowMs));
     }
-    if (changes < (isClosing ? THRESHOLDS_AT_CLOSE : THRESHOLDS) * tableBytesMin) return 0;
-    this.isWaiting = !isClosing && cost > BYTES_PER_MS_MAX * (nowMs - sinceMs);
-    return this.isWaiting ? 0 : Math.max(1, cost);
+    return { bytes: changes, cost, ageMs: nowMs - sinceMs };
   }
 
   /** Whether an interim checkpoint of this thread would write the view. */

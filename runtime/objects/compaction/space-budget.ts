@@ -4,7 +4,7 @@
  *
  *   bytes         positions   beyond this share                                  enforced in
  *   data: 45 %    -           changes that add data are rejected                 data-quota.ts
- *   log: 7/8      1/2         history is dropped, and checkpoints come earlier   compaction.ts
+ *   log: 7/8      1/2         history is dropped, and checkpoints come earlier   schedule.ts
  *   log: 1        7/8         changes wait, except during a checkpoint           backpressure.ts
  *   OVERSHOOT     7/8         changes wait in any case                           backpressure.ts
  *

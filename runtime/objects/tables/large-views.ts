@@ -15,6 +15,7 @@ import { dataBytesOf } from '../base/state-growth.ts';
 import { BLOCK_BYTES } from '../base/table-bytes.ts';
 import type { Rebase, Steps } from '../base/table-state.ts';
 import type { TableView } from '../base/table-view.ts';
+import { allowanceOf, type CheckpointContext } from '../checkpoints/state-encoder.ts';
 import { openLevels } from '../playback/table-file.ts';
 import {
   type Position,
@@ -24,7 +25,6 @@ import {
   unlessCancelled,
 } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
-import { allowanceOf, type CheckpointContext, nextBackgroundSlice } from './state-encoder.ts';
 
 /** How long to wait before retrying while a transaction function or apply() is using the views. */
 const RETRY = { pauseMs: 0.05 };
@@ -262,10 +262,10 @@ export class LargeViews {
     const run = (): void => {
       hasMore = step();
     };
-    yield* nextBackgroundSlice(timeSlice, this.#context);
+    yield* timeSlice.next();
     while (hasMore && !this.#isClosed) {
       if (!playback.tryRunObjectCode(run)) yield RETRY;
-      else if (timeSlice.isOver()) yield* nextBackgroundSlice(timeSlice, this.#context);
+      else if (timeSlice.isOver()) yield* timeSlice.next();
     }
   }
 
@@ -289,7 +289,7 @@ export class LargeViews {
           wait = steps.next().value;
         });
         if (wait) yield wait;
-        else if (timeSlice.isOver()) yield* nextBackgroundSlice(timeSlice, this.#context);
+        else if (timeSlice.isOver()) yield* timeSlice.next();
       }
     } finally {
       steps.return();

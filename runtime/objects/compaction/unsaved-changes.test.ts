@@ -1,12 +1,12 @@
-/** Tests the rule for interim checkpoints with a simulated clock. */
+/** Tests which changes count for an interim checkpoint, with a simulated clock. */
 import { deepEqual } from 'node:assert/strict';
 import { suite } from 'uvu';
 import { FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import { TABLE_DIGEST } from '../base/object-state.ts';
-import { InterimSchedule } from './interim-schedule.ts';
-import type { CheckpointContext } from './state-encoder.ts';
+import type { CheckpointContext } from '../checkpoints/state-encoder.ts';
+import { UnsavedChanges } from './unsaved-changes.ts';
 
-const test = suite('interim schedule');
+const test = suite('unsaved changes');
 const [MIB, OWN, OTHER] = [2 ** 20, 1, 2];
 
 /** One view whose changes count 1 KiB each, after a full checkpoint of 100 MiB at the time 0. */
@@ -14,7 +14,7 @@ class Thread {
   nowMs = 0;
   /** The result of TableView.deltaEntries(). */
   entries: number | undefined = 0;
-  readonly schedule: InterimSchedule;
+  readonly changes: UnsavedChanges;
   readonly #table = { deltaEntries: () => this.entries };
   readonly #unsaved = { bytes: 0, updates: 0, stateBytes: 0 };
   readonly #player = { unsaved: this.#unsaved, writer: OWN, table: this.#table };
@@ -23,10 +23,10 @@ class Thread {
     const memory = { sizes: { tableBytesMin: 4 * MIB }, capabilities: {} };
     const client = { incarnation: OWN, memory, context: { now: () => this.nowMs } };
     const playback = { players: new Map([[FIRST_OBJECT_ID, this.#player]]), usesInterims };
-    this.schedule = new InterimSchedule({ client, playback } as unknown as CheckpointContext);
+    this.changes = new UnsavedChanges({ client, playback } as unknown as CheckpointContext);
     const sections = [{ object: FIRST_OBJECT_ID, bytes: 100 * MIB, digest, parts: [1] }];
-    this.schedule.onMark(1, OWN);
-    this.schedule.onRecord({ covered: 1, sections }, false);
+    this.changes.onMark(1, OWN);
+    this.changes.onRecord({ covered: 1, sections }, false);
   }
 
   /** Plays changes, which leave this many MiB of distinct entries. */
@@ -38,45 +38,46 @@ class Thread {
     return this;
   }
 
-  dueAt(nowMs: number, isClosing = false): number {
-    this.nowMs = nowMs;
-    return Math.round(this.schedule.dueBytes(isClosing) / MIB);
+  /** Returns the unsaved changes and the cost of saving them, in MiB. */
+  measure(isClosing = false): number[] {
+    const { bytes, cost } = this.changes.measure(isClosing);
+    return [bytes / MIB, Math.round(cost / MIB)];
   }
 }
 
-test('8 MiB of changes make a checkpoint due, and 1 MiB at a close', () => {
-  const thread = new Thread().play(7, 7);
-  deepEqual([thread.dueAt(60_000), thread.dueAt(0, true)], [0, 7]);
-  deepEqual(thread.play(1, 8).dueAt(60_000), 8);
+test('each change counts, but a hot entry costs only once', () => {
+  deepEqual(new Thread().play(7, 7).play(1, 8).measure(), [8, 8]);
+  deepEqual(new Thread().play(40, 1).measure(), [40, 1]);
 });
 
-test('distinct entries wait for 1 s per 2 MiB, and hot entries count once', () => {
+test('the age of the changes begins at the last mark', () => {
   const thread = new Thread().play(40, 40);
-  deepEqual([thread.dueAt(19_000), thread.schedule.isWaiting, thread.dueAt(21_000)], [0, true, 40]);
-  deepEqual(new Thread().play(40, 1).dueAt(600), 1);
+  thread.nowMs = 19_000;
+  deepEqual(thread.changes.measure(false).ageMs, 19_000);
 });
 
-test('only the thread that made the last change writes it, or the thread that closes the store', () => {
+test('only the thread that made the last change saves it, or the thread that closes the store', () => {
   const thread = new Thread().play(8, 8, OTHER);
-  deepEqual([thread.dueAt(60_000), thread.dueAt(60_000, true)], [0, 8]);
+  deepEqual([thread.measure()[0], thread.measure(true)[0]], [0, 8]);
 });
 
 test('a state that has to be written whole needs twice its size in changes', () => {
   const thread = new Thread().play(199, undefined);
-  deepEqual([thread.dueAt(1e6), thread.play(1, undefined).dueAt(1e6)], [0, 100]);
+  deepEqual(thread.measure(), [0, 0]);
+  deepEqual(thread.play(1, undefined).measure(), [200, 100]);
 });
 
 test('a failed checkpoint waits for new changes, but only in its own thread', () => {
   for (const writer of [OWN, OTHER]) {
     const thread = new Thread().play(8, 8);
-    thread.schedule.onMark(2, writer);
-    deepEqual(thread.dueAt(60_000), writer === OWN ? 0 : 8);
+    thread.changes.onMark(2, writer);
+    deepEqual(thread.measure()[0], writer === OWN ? 0 : 8);
   }
 });
 
-test('there is none without a table, or without cacheBytes', () => {
-  deepEqual(new Thread(TABLE_DIGEST, false).play(8, 8).dueAt(60_000), 0);
-  deepEqual(new Thread(12_345).play(8, 8).dueAt(60_000), 0);
+test('there are none without a table, or without cacheBytes', () => {
+  deepEqual(new Thread(TABLE_DIGEST, false).play(8, 8).measure(), [0, 0]);
+  deepEqual(new Thread(12_345).play(8, 8).measure(), [0, 0]);
 });
 
 test.run();

@@ -1,9 +1,9 @@
 /** Tests that a change is not rejected while other threads are about to free the space for it. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { SpaceBudget } from '../compaction/space-budget.ts';
 import { pause } from '../records/log.ts';
 import { Backpressure } from './backpressure.ts';
-import { SpaceBudget } from './space-budget.ts';
 
 const backpressure = suite('backpressure');
 

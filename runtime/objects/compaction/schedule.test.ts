@@ -1,0 +1,142 @@
+/** Tests what is due as a table of states. Sizes are in MiB. */
+import { deepEqual } from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { suite } from 'uvu';
+import { type Due, type LogState, whatIsDue } from './schedule.ts';
+
+const ARCHITECTURE = new URL('../../../../docs/internals/architecture.md', import.meta.url);
+const MIB = 2 ** 20;
+
+const test = suite('schedule');
+
+/** A busy store with 16 MiB of data, just after a checkpoint. */
+const STORE: LogState = {
+  ...{ cost: 16, costMax: 20, garbage: 0, unheldGarbage: 0, garbageMin: 4 },
+  ...{ history: 100, spare: 1000, shortage: undefined, isBlockedByHold: false },
+  ...{ isPostponed: false, isTrimmable: false, isTooLong: false, hasGrown: false },
+  ...{ place: 'file', activity: 'busy', tableMin: 4, missing: undefined, changed: 0, replaced: 0 },
+  ...{ lacksTable: false, wasBusy: false, isRebasing: false, usesTables: false },
+  ...{ unsaved: { bytes: 0, cost: 0, ageMs: 0 }, hasCheckpoints: false, close: undefined },
+};
+
+type Changes = Partial<LogState>;
+const garbage = (size: number): Changes => ({ garbage: size, unheldGarbage: size });
+const unsaved = (bytes: number, cost: number, ageMs: number): Changes => ({
+  unsaved: { bytes, cost, ageMs },
+});
+const [MEMORY, ETCD]: Changes[] = [{ place: 'memory' }, { place: 'etcd' }];
+const [IDLE, READER]: Changes[] = [{ activity: 'idle' }, { activity: 'reader' }];
+const CLOSE: Changes = { close: { prefersInterim: false } };
+const TABLES: Changes = { ...CLOSE, usesTables: true };
+const DELTAS: Changes = { ...TABLES, close: { prefersInterim: true }, ...garbage(8) };
+const GROWN: Changes = { isTrimmable: true, hasGrown: true };
+
+/** Each row has a situation, the reason that it must yield, and how its state differs from STORE. */
+type Row<Work extends keyof Due> = readonly [string, Due[Work], ...Changes[]];
+
+const CHECKPOINTS: readonly Row<'checkpoint'>[] = [
+  ['twice the cost', 'garbage', garbage(32)],
+  ['less than twice the cost', undefined, garbage(31.9)],
+  ['the minimum garbage', 'garbage', { cost: 1 }, garbage(4)],
+  ['less than the minimum garbage', undefined, { cost: 1 }, garbage(3.9)],
+  ['garbage that is held', undefined, { garbage: 100, unheldGarbage: 31 }],
+  ['a hold that leaves no space', undefined, garbage(100), { isBlockedByHold: true }],
+  ['after a failure', undefined, garbage(100), { isPostponed: true }],
+  ['a reader with much garbage', 'garbage', READER, garbage(32)],
+  ['etcd with twice the cost', 'garbage', ETCD, { history: 1000 }, garbage(32)],
+  ['a store does not wait for its history', 'garbage', { history: 1000 }, garbage(32)],
+  ['in memory, eight times the cost', 'garbage', MEMORY, { history: 1000 }, garbage(128)],
+  ['in memory, less than that', undefined, MEMORY, { history: 1000 }, garbage(127)],
+  ['in memory, a quarter of the history', 'garbage', MEMORY, { history: 200 }, garbage(50)],
+  ['in memory, less than a quarter', undefined, MEMORY, { history: 200 }, garbage(49)],
+  ['in memory without history', undefined, MEMORY, { history: 0 }, garbage(31)],
+  ['a long log', 'bytes', MEMORY, { shortage: 'bytes' }, garbage(4)],
+  ['a long log with little garbage', undefined, { shortage: 'bytes' }, garbage(3.9)],
+  ['few positions', 'positions', { shortage: 'positions' }, garbage(0.001)],
+  ['few positions, all held', undefined, { shortage: 'positions', garbage: 100 }],
+  ['a missing index that just fits', 'index', { missing: 'index', spare: 20 }],
+  ['a missing index that does not fit', undefined, { missing: 'index', spare: 19 }],
+  ['a missing index beside garbage', 'garbage', { missing: 'index' }, garbage(32)],
+  ['a missing table', 'table', { missing: 'table' }],
+  ['a missing table in etcd', 'table', ETCD, { missing: 'table' }],
+  ['a missing table in memory', 'table', MEMORY, { missing: 'table' }],
+  ['a missing table after a failure', undefined, { missing: 'table', isPostponed: true }],
+  ['half of the cost overwritten', 'overwrites', { replaced: 8 }],
+  ['less overwritten', undefined, { replaced: 7.9 }],
+  ['less than 1 MiB overwritten', undefined, { cost: 1, replaced: 0.9 }],
+  ['new keys in a busy log', undefined, { changed: 100, wasBusy: true }],
+  ['overwrites that leave space for the history', 'overwrites', { replaced: 8, spare: 190 }],
+  ['overwrites that would shorten the history', undefined, { replaced: 8, spare: 189 }],
+  ['overwrites during a rebase', undefined, { replaced: 16, isRebasing: true }],
+  ['overwrites in a reader', undefined, READER, { replaced: 16 }],
+  ['overwrites in etcd', undefined, ETCD, { replaced: 16 }],
+  ['overwrites in memory', 'overwrites', MEMORY, { replaced: 16 }, garbage(25)],
+  ['overwrites in memory with less garbage', undefined, MEMORY, { replaced: 16 }, garbage(24)],
+  ['half of the cost changed', 'idle', IDLE, { changed: 8 }],
+  ['the same in memory', 'idle', IDLE, MEMORY, { changed: 8 }],
+  ['less changed', undefined, IDLE, { changed: 7.9 }],
+  ['the end of a load', 'idle', IDLE, { cost: 32, changed: 2, wasBusy: true }],
+  ['less at the end of a load', undefined, IDLE, { cost: 32, changed: 1.9, wasBusy: true }],
+  ['a view that has grown large', 'idle', IDLE, { changed: 1, lacksTable: true }],
+  ['a close with eight times the cost', 'close', CLOSE, { cost: 1 / 32 }, garbage(1 / 4)],
+  ['a close with less', undefined, CLOSE, { cost: 1 / 4 }, garbage(1.9)],
+  ['a close with less than 256 KiB', undefined, CLOSE, { cost: 0 }, garbage(0.24)],
+  ['a close after a failure', 'close', CLOSE, { isPostponed: true }, garbage(128)],
+  ['a close with tables and half of the cost', 'close', TABLES, garbage(8)],
+  ['a close with tables and less', undefined, TABLES, garbage(7.9)],
+  ['a close with tables and no space', undefined, TABLES, garbage(8), { spare: 19 }],
+  ['a close after a checkpoint', 'close', TABLES, { hasCheckpoints: true }, garbage(1)],
+  ['the same below 1 MiB', undefined, TABLES, { hasCheckpoints: true }, garbage(0.9)],
+  ['a close without a table', 'close', DELTAS, garbage(0), { lacksTable: true }],
+  ['a close with a delta that fits', undefined, DELTAS, unsaved(0.5, 1, 0), { spare: 171 }],
+  ['a close with a delta that does not fit', 'close', DELTAS, unsaved(0.5, 1, 0), { spare: 170 }],
+];
+
+const INTERIMS: readonly Row<'interim'>[] = [
+  ['8 MiB of changes', 'changes', unsaved(8, 8, 4000)],
+  ['fewer changes', undefined, unsaved(7.9, 7.9, 60_000)],
+  ['more than 2 MiB for each second', 'too soon', unsaved(40, 40, 19_000)],
+  ['hot entries', 'changes', unsaved(40, 1, 600)],
+  ['a rebase', 'too soon', unsaved(8, 8, 60_000), { isRebasing: true }],
+  ['no space for the history', undefined, unsaved(8, 8, 60_000), { spare: 177 }],
+  ['1 MiB at a close', 'changes', CLOSE, unsaved(1, 1, 0), { isRebasing: true }],
+  ['less at a close', undefined, CLOSE, unsaved(0.9, 0.9, 0)],
+];
+
+const TRIMS: readonly Row<'trim'>[] = [
+  ['a log that has grown', 'growth', GROWN],
+  ['a log that has not grown', undefined, GROWN, { hasGrown: false }],
+  ['nothing replaced', undefined, GROWN, { isTrimmable: false, isTooLong: true }],
+  ['a reader', undefined, GROWN, READER],
+  ['a reader of a log that is too long', 'space', READER, { isTrimmable: true, isTooLong: true }],
+];
+
+function inBytes<T extends object>(sizes: T): T {
+  const scaled = Object.entries(sizes).map(([name, value]) => [
+    name,
+    typeof value === 'number' && name !== 'ageMs' ? value * MIB : value,
+  ]);
+  return Object.fromEntries(scaled);
+}
+
+for (const [work, rows] of [
+  ['checkpoint', CHECKPOINTS],
+  ['interim', INTERIMS],
+  ['trim', TRIMS],
+] as const)
+  for (const [situation, reason, ...changes] of rows)
+    test(`${work}: ${situation}`, () => {
+      const log: LogState = Object.assign({}, STORE, ...changes);
+      deepEqual(whatIsDue({ ...inBytes(log), unsaved: inBytes(log.unsaved) }), {
+        ...{ trim: undefined, checkpoint: undefined, interim: undefined },
+        [work]: reason,
+      });
+    });
+
+test('the manual lists the same reasons for a checkpoint', () => {
+  const section = readFileSync(ARCHITECTURE, 'utf8').split('## When a checkpoint is written')[1];
+  const listed = section.split('\n## ')[0].match(/(?<=^\| `)\w+/gm);
+  deepEqual(listed, [...new Set(CHECKPOINTS.flatMap(([, reason]) => reason ?? []))]);
+});
+
+test.run();
