@@ -6,9 +6,10 @@
 
 /** What one thread knows about the log. All sizes are in bytes. */
 export interface LogState {
-  /** The estimates of log-garbage.ts. `unheldGarbage` omits what a transaction or a backup holds. */
+  /** The expected size of the next checkpoint, and an upper bound (log-garbage.ts). */
   readonly cost: number;
   readonly costMax: number;
+  /** What a checkpoint would free. `unheldGarbage` omits what a transaction or a backup holds. */
   readonly garbage: number;
   readonly unheldGarbage: number;
   readonly garbageMin: number;

@@ -66,11 +66,6 @@ export class SpaceBudget {
     return BYTES_SHARE * Math.min(space.limit, physical);
   }
 
-  /** Whether the log can grow by `bytes` without losing history. */
-  hasSpaceFor(bytes: number): boolean {
-    return this.#client.space.used() + bytes <= this.usedMax();
-  }
-
   /** Whether a store would have space for another checkpoint, after one that has to retain `hold`. */
   leavesSpaceDespite(hold: Position): boolean {
     const { space, fileSpace, memory } = this.#client;

@@ -1,6 +1,6 @@
 /**
  * Makes changes wait for space. Compaction and the file's growth normally stay ahead of the changes. If they
- * do not, mustWait() closes the fast path, and the changes of an entry wait for these things, in this order:
+ * do not, mustWait() closes the fast path, and the changes of an entry wait for the following, in order:
  *
  *   prepare()     1. earlier entries of `log.append` that wait for the file (log/waiting-appends.ts)
  *                 2. a checkpoint that was already due at this thread's first check

@@ -94,11 +94,10 @@ test('close() writes a full checkpoint if only that has space', async () => {
   const store = await InterimStore.filled(logs, { logBytes: 8 * 2 ** 20, historyBytes: 0 });
   await store.change(400);
   await store.change(15);
-  const { budget } = viewsOf(store.tango);
-  const needed: number[] = [];
-  const { hasSpaceFor } = budget;
-  // The first question is about the interim checkpoint.
-  budget.hasSpaceFor = (bytes) => needed.push(bytes) > 1 && hasSpaceFor.call(budget, bytes);
+  const { watch } = viewsOf(store.tango).compaction;
+  const { state } = watch;
+  // Only an interim checkpoint has to leave space for the history.
+  watch.state = (close) => ({ ...state.call(watch, close), history: Infinity });
   deepEqual(await checkpointsDuring(() => store.tango.close()), [0, 1]);
 });
 

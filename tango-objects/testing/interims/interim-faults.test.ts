@@ -242,12 +242,15 @@ test('there is no interim checkpoint if the history needs the space', async () =
 
 test('an interim checkpoint gives up if its states turn out not to fit', async () => {
   const store = await InterimStore.filled(logs);
-  const { budget } = viewsOf(store.tango);
-  const { hasSpaceFor } = budget;
+  const { watch } = viewsOf(store.tango).compaction;
+  const { state } = watch;
   // Once the mark has been played, the view is recording its changes for a rebase.
-  budget.hasSpaceFor = () => tableViewOf(store.tango).waiting === undefined;
+  watch.state = () => ({
+    ...state.call(watch),
+    ...(tableViewOf(store.tango).waiting && { spare: 0 }),
+  });
   deepEqual(await checkpointsDuring(() => store.change(100)), [0, 0]);
-  budget.hasSpaceFor = hasSpaceFor;
+  watch.state = state;
   await store.change(60);
   equal(await deltasOf(store.tango), 1);
   await store.check(await store.crashed());
@@ -260,11 +263,12 @@ test('at a quota, interim checkpoints leave space for overwrites and full checkp
   await peer.open({ directory: logs.directory, cacheBytes, historyBytes: 0 });
   const [interims, fulls] = await peer.run(
     async ({ tango, load }, url, rounds) => {
-      const { apply, checkpointsDuring, settled } = await load<typeof support>(url);
+      const { apply, checkpointsDuring, compactWhenDue, settled } = await load<typeof support>(url);
       return checkpointsDuring(async () => {
-        for (const changes of rounds) {
-          // The long value fills the file quickly, and the wait makes an interim checkpoint due.
+        for (const [round, changes] of rounds.entries()) {
+          // The long value fills the file quickly. An interim checkpoint for it has to wait about 200 ms.
           await apply(tango, [[-1, { group: -1, text: '.'.repeat(400_000) }], [-1], ...changes]);
+          if (round % 8 < 2) await compactWhenDue(tango);
           await new Promise((resolve) => setTimeout(resolve, 0));
           await settled(tango);
         }
