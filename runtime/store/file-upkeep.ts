@@ -7,6 +7,7 @@
  * the file's size changes.
  */
 import { JournalStat } from '../../shared-memory/journal-stats.ts';
+import { AdvisoryLock } from '../../shared-memory/view-table.ts';
 import type { LogAccess } from '../log/log-access.ts';
 import { isFailedSync, isFull } from './files/file-system.ts';
 import type { SegmentWriter } from './format/segment-writer.ts';
@@ -101,10 +102,16 @@ export class FileUpkeep {
     return this.#shrinking.isDue(writer.segments, nowMs, this.isAtQuota, this.keptSegments(writer));
   }
 
-  /** Returns how many more free segments than usual shrinking must retain, for the next checkpoint. */
+  /**
+   * Returns how many more free segments than usual shrinking must retain: for the next checkpoint, and for
+   * one that this process is writing. That one has allocated the space of both (FileSpace.replenish()).
+   */
   keptSegments(writer: SegmentWriter): number {
-    const { fileSpace, memory } = this.#client;
-    const bytes = Math.max(fileSpace.ampleBytes(), memory.fileUsage.checkpointBytes());
+    const { fileSpace, memory, membership } = this.#client;
+    const checkpoint = memory.fileUsage.checkpointBytes();
+    const owner = memory.views.owner(AdvisoryLock.CHECKPOINT);
+    const running = owner !== 0 && membership.lives(owner) ? checkpoint : 0;
+    const bytes = running + Math.max(fileSpace.ampleBytes(), checkpoint);
     return Math.floor(bytes / writer.usableSegmentBytes);
   }
 

@@ -118,6 +118,8 @@ export class ShrinkSchedule {
   #sinceMs: number | undefined = Number.NEGATIVE_INFINITY;
   /** The segments in use after the last shrink. It was premature if the file regrows well beyond them. */
   #usedAfterShrink = Number.POSITIVE_INFINITY;
+  /** The number of segments at the last call of isDue(). */
+  #count = Number.POSITIVE_INFINITY;
 
   /**
    * Call at each step of the journal, or round of the maintainer. Returns whether to call shrinkStep().
@@ -125,6 +127,9 @@ export class ShrinkSchedule {
    * @param kept See shrinkStep().
    */
   isDue(segments: SegmentCounts, nowMs: number, isAtQuota = false, kept = 0): boolean {
+    // A writer, possibly in another process, is about to use the new segments.
+    if (segments.count > this.#count) this.#sinceMs = undefined;
+    this.#count = segments.count;
     if (this.isInProgress) return true;
     const used = this.#usedAfterShrink;
     if (segments.count - used >= Math.max(used, FREE_TOLERATED + kept)) {

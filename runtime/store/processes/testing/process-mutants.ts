@@ -342,6 +342,24 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     seenBy: [SPACE, 'has shrunk the file'],
   },
   {
+    what: 'shrinking removes the space of a running checkpoint',
+    file: UPKEEP,
+    edits: [['running + ', '']],
+    seenBy: [UPKEEP, 'a slow checkpoint retains its space'],
+  },
+  {
+    what: 'shrinking retains the space of a checkpoint whose thread has died',
+    file: UPKEEP,
+    edits: [[' && membership.lives(owner)', '']],
+    seenBy: [UPKEEP, 'loses its thread'],
+  },
+  {
+    what: 'shrinking begins while the file grows',
+    file: 'runtime/store/shrinking',
+    edits: [['segments.count > this.#count', 'false']],
+    seenBy: [UPKEEP, 'while it grows slowly'],
+  },
+  {
     what: 'a closing process denies the trims that it has not read',
     file: MEMBER,
     edits: [['followsTrims: false', 'followsTrims: true']],
