@@ -16,7 +16,7 @@ import type { DataEntry, Position, StreamId } from './log/log-entry.ts';
 import type { Procedure } from './log/procedure.ts';
 import { isPrefixTrimmed, readComplete, readPosition } from './log/read.ts';
 import { StreamReader } from './log/stream-reader.ts';
-import { isSliceOver } from './log/time-slices.ts';
+import { isSliceOver } from './log/tick-slices.ts';
 
 /** The options of {@link SharedLog.entries}. */
 export interface EntriesOptions {

@@ -5,7 +5,7 @@
 import { invalid } from '../../common/arguments.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
 import { untilDurableOrRejected } from '../../runtime/log/durable-results.ts';
-import { isSliceOver } from '../../runtime/log/time-slices.ts';
+import { isSliceOver } from '../../runtime/log/tick-slices.ts';
 import type { NewObject, ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';

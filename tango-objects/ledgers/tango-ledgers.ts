@@ -16,7 +16,7 @@ import { warnOfSurplus } from '../../common/ignored-arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredNumber, unknownFormat } from '../../common/unknown-format.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
-import { isSliceOver } from '../../runtime/log/time-slices.ts';
+import { isSliceOver } from '../../runtime/log/tick-slices.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';

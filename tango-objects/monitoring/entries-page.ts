@@ -7,7 +7,7 @@ import { invalid } from '../../common/arguments.ts';
 import { grouped } from '../../common/text/numbers.ts';
 import { type Html, html } from '../../runtime/dashboard/html.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
-import { isSliceOver } from '../../runtime/log/time-slices.ts';
+import { isSliceOver } from '../../runtime/log/tick-slices.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import { ReplicatedMap } from '../map/replicated-map.ts';

@@ -29,7 +29,7 @@ const CHECKS_PER_MIN_GARBAGE = 16;
 /** The share of the log that a load may fill before its first checkpoint. See beginLoad(). */
 const LOAD_SHARE_MAX = 1 / 16;
 const WAIT_MS = 1;
-/** The first queries after a start come before the checkpoint for a new index. */
+/** The first queries precede the checkpoint for a new index, as protocol.md#stored-indexes promises. */
 const INDEX_DELAY_MS = 100;
 
 type CompactionContext = VacuumContext & WatchContext;
@@ -259,8 +259,9 @@ export class Compaction {
 
   /** Waits for this thread's run(), and for a checkpoint of this process unless its writer has stalled. */
   *#untilIdle(): Procedure<void> {
-    const { garbage } = this.#context;
-    while (this.isRunning || this.#writer.isWorking(garbage.costMax())) yield* pause(WAIT_MS);
+    const [writer, { garbage }] = [this.#writer, this.#context];
+    while (this.isRunning || (writer.incarnation !== 0 && !writer.isBlocked(garbage.costMax())))
+      yield* pause(WAIT_MS);
   }
 
   *#tryCheckpoint(isDue: () => boolean, isClosing: boolean): Procedure<void> {

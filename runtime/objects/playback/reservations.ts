@@ -2,7 +2,7 @@
  * Orders the transactions of a shared store, between processes and between threads. A transaction reserves
  * the write lock before it runs, so that it usually has no conflict. After a conflict it reserves the lock
  * for longer, so that a slow transaction commits beside busy processes (docs/operations/processes.md).
- * Reservations never affect correctness.
+ * Reservations never affect correctness. Benchmark: `tangolog bench processes --durability later --keys 1`.
  */
 import {
   type LogClient,

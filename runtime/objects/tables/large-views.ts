@@ -28,10 +28,7 @@ import type { ObjectId } from '../records/record.ts';
 
 /** How long to wait before retrying while a transaction function or apply() is using the views. */
 const RETRY = { pauseMs: 0.05 };
-/**
- * Reads advance a rebase once the event loop has not done so for this long.
- * Benchmark: `tangolog bench large-maps`, row "overwrites, reader pause".
- */
+/** Reads advance a rebase only if the event loop has not done so for this long (protocol.md#tables). */
 const STALLED_MS = 50;
 
 export class LargeViews {
@@ -190,7 +187,9 @@ export class LargeViews {
 
   /** See ObjectBinding.inBackground. Like the steps of a rebase, `step` never runs in an object's code. */
   inBackground(step: () => boolean): void {
-    this.#context.host.run(this.#repeat(step)).catch(() => {});
+    let hasMore = true;
+    const isActive = (): boolean => hasMore && !this.#isClosed;
+    this.#context.host.run(this.#runSteps(isActive, () => void (hasMore = step()))).catch(() => {});
   }
 
   /** Cancels all rebases, so that close() does not wait for them. */
@@ -255,16 +254,18 @@ export class LargeViews {
     this.#collectsAgain ||= Math.min(bytes, tableBytes) >= GARBAGE_BYTES_MAX;
   }
 
-  *#repeat(step: () => boolean): Procedure<void> {
+  /** Calls `step` in time slices, from the next tick on, while `isActive()`. A step may return a pause. */
+  *#runSteps(
+    isActive: () => boolean,
+    step: () => ReturnType<Steps['next']>['value'],
+  ): Procedure<void> {
     const { client, playback } = this.#context;
     const timeSlice = new TimeSlice(client.context);
-    let hasMore = true;
-    const run = (): void => {
-      hasMore = step();
-    };
     yield* timeSlice.next();
-    while (hasMore && !this.#isClosed) {
-      if (!playback.tryRunObjectCode(run)) yield RETRY;
+    while (isActive()) {
+      let wait: ReturnType<typeof step> = RETRY;
+      playback.tryRunObjectCode(() => (wait = step()));
+      if (wait) yield wait;
       else if (timeSlice.isOver()) yield* timeSlice.next();
     }
   }
@@ -281,16 +282,9 @@ export class LargeViews {
       ? yield* openLevels(client, playback.loader, section, cacheBytes, view.levels)
       : [];
     const steps = view.rebaseSteps(rebase, levels);
-    const timeSlice = new TimeSlice(client.context);
+    const isActive = (): boolean => view.running === rebase;
     try {
-      while (view.running === rebase) {
-        let wait: ReturnType<Steps['next']>['value'] = RETRY;
-        playback.tryRunObjectCode(() => {
-          wait = steps.next().value;
-        });
-        if (wait) yield wait;
-        else if (timeSlice.isOver()) yield* timeSlice.next();
-      }
+      yield* this.#runSteps(isActive, () => steps.next().value);
     } finally {
       steps.return();
     }

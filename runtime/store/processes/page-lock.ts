@@ -33,7 +33,7 @@ export const TRUST_MS = 50;
 /**
  * A thread that has waited this long becomes the next in line, and other threads then leave the lock to it
  * for as long. Handing the lock over at once would cost a wake-up for each change. For the gain, see
- * `tangolog bench processes --durability later`.
+ * `tangolog bench processes --durability later --keys 1`.
  */
 const TURN_MS = 2;
 /** A writer that shows no progress for this long counts as stalled, and may be dead. */
