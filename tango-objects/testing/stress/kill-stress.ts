@@ -38,6 +38,11 @@ export interface KillStressOptions {
 export interface BatchSize {
   readonly operations: number;
   readonly kills?: number;
+  /**
+   * The faults start once this returns true for the operations that have ended. Those operations are
+   * reported, but do not count towards `operations`.
+   */
+  readonly isWarm?: (records: readonly ClientRecord[]) => boolean;
 }
 
 const VICTIM_KINDS = ['client', 'units', 'sequencer', 'housekeeper'] as const;
@@ -140,15 +145,18 @@ class KillStress {
    * Starts or resumes the clients, injects faults, then stops the clients. Throws if a client crashes or
    * hangs.
    */
-  async batch(kind: ClientKind, { operations, kills = 0 }: BatchSize): Promise<BatchReport> {
+  async batch(kind: ClientKind, size: BatchSize): Promise<BatchReport> {
+    const { operations, kills = 0, isWarm = () => true } = size;
     await this.#callAll('start');
     while (this.#clients.length < this.#options.clients) this.#clients.push(this.#spawn(kind));
     await Promise.all(this.#clients.map(({ working }) => working));
     const faults = { client: 0, units: 0, sequencer: 0, housekeeper: 0, stall: 0 };
     const killed = (): number => VICTIM_KINDS.reduce((sum, victim) => sum + faults[victim], 0);
     const start = monotonicMs();
+    while (!isWarm(this.#ended)) await this.#collectFor(this.#options.killEveryMs);
+    const recordsMin = this.#ended.length + operations;
     for (const victim of VICTIM_KINDS) faults[await this.#injectFault(kind, victim)]++;
-    while (this.#ended.length < operations || killed() < kills)
+    while (this.#ended.length < recordsMin || killed() < kills)
       faults[await this.#injectFault(kind)]++;
     const ms = monotonicMs() - start;
     await Promise.all(this.#clients.map(({ working }) => working));

@@ -7,6 +7,7 @@
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { Outbox } from '../../../runtime/objects/changes/outbox.ts';
+import { block } from '../../../shared-memory/testing/block.ts';
 import { KeyedMap } from '../../collections/keyed-map.ts';
 import { mapCursor } from '../../collections/versioned-entries.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
@@ -34,6 +35,8 @@ export interface PlannedTransaction {
   readonly nestedThrows?: true;
   /** The transaction function throws at its end. */
   readonly throws?: true;
+  /** The function starts with a pause, in which other threads can change what its round has read. */
+  readonly pauses?: true;
   /** What has happened to the thread's rounds since its previous plan. */
   readonly roundEvents?: readonly RoundEvent[];
 }
@@ -48,6 +51,9 @@ const CONTENDED_CHANCE = 0.25;
 export const BURST = 5;
 /** The probability that all transactions of a burst can share a round, and that each is contended then. */
 const GROUPED_CHANCE = 0.5;
+/** The probability that a step on the mailbox link, which has rounds, is #conflictingRound(). */
+const CONFLICTING_ROUND_CHANCE = 0.1;
+const PAUSE_MS = 5;
 const OPERATIONS_MAX = 4;
 const LIST_LENGTH_MAX = 24;
 const RETRIES_CHANCE = 0.15;
@@ -82,17 +88,10 @@ export class ListClient extends StressClient {
     return new ListClient(options, map, await tango.object(AppendLists, `lists ${round}`));
   }
 
-  /**
-   * Contended transactions start in bursts. Transactions in one tick share a snapshot, regardless of
-   * machine speed.
-   */
   protected async step(): Promise<void> {
-    const { random } = this.options;
-    const contended = random.chance(CONTENDED_CHANCE);
-    const isGrouped = contended && random.chance(GROUPED_CHANCE);
-    const plans = Array.from({ length: contended ? BURST : 1 }, () =>
-      isGrouped ? this.#groupedPlan() : this.#plan(contended),
-    );
+    const { random, link } = this.options;
+    const isConflicting = link === 'mailbox' && random.chance(CONFLICTING_ROUND_CHANCE);
+    const plans = isConflicting ? this.#conflictingRound() : this.#randomPlans();
     await Promise.all(plans.map((plan) => this.#transact(plan)));
   }
 
@@ -113,6 +112,41 @@ export class ListClient extends StressClient {
       },
       transactionOutcome,
     );
+  }
+
+  /**
+   * Contended transactions start in bursts. Transactions in one tick share a snapshot, regardless of
+   * machine speed.
+   */
+  #randomPlans(): PlannedTransaction[] {
+    const { random } = this.options;
+    const contended = random.chance(CONTENDED_CHANCE);
+    const isGrouped = contended && random.chance(GROUPED_CHANCE);
+    return Array.from({ length: contended ? BURST : 1 }, () =>
+      isGrouped ? this.#groupedPlan() : this.#plan(contended),
+    );
+  }
+
+  /**
+   * Plans a burst that is likely to have a conflict in the middle of a round. A random burst rarely has one,
+   * because a blind append ends the round. So this burst uses only lists of the map. The pause also ends the
+   * round, so it comes last.
+   */
+  #conflictingRound(): PlannedTransaction[] {
+    const planOf = (type: PlannedOperation['type'], contended: boolean): PlannedTransaction => {
+      const name = contended ? 'c0' : `o${2 * this.options.random.below(OTHER_LISTS / 2)}`;
+      const key = this.#keyOf(name);
+      const operation = type === 'read' ? { type, key } : { type, key, value: this.nextValue() };
+      return { operations: [operation], contended, how: 'async', retries: RETRIES };
+    };
+    return [
+      // The first transaction may run alone. The others then wait for it, and form a round.
+      planOf('append', false),
+      planOf('append', false),
+      planOf('append', true),
+      planOf('read', false),
+      { ...planOf('append', false), pauses: true },
+    ];
   }
 
   /** Only async transactions with retries share a round. */
@@ -142,6 +176,7 @@ export class ListClient extends StressClient {
 
   #body(plan: PlannedTransaction): FoundLists {
     const { operations, nestedFrom = operations.length, nestedThrows, throws } = plan;
+    if (plan.pauses) block(PAUSE_MS);
     const found = operations.slice(0, nestedFrom).map((one) => this.#do(one));
     try {
       this.options.tango.transactSync(() => {

@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { Random } from '../../../actors/simulation/random.ts';
 import type { TangoError } from '../../../common/tango-error.ts';
+import type { LinkKind } from '../../../runtime/log/client-options.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
@@ -27,6 +28,7 @@ export type OperationNote = ClientRecord & { readonly number: number };
 
 export interface StressClientOptions {
   readonly tango: Tango;
+  readonly link: LinkKind;
   readonly note: (note: OperationNote) => void;
   readonly random: Random;
   /** A client number that is unique within the run. */

@@ -1,5 +1,5 @@
 /** Opens the clients of the kill stress. Threads start frequently, so each loads only its own kind. */
-import type { AttachOptions, TangoHandle } from 'tangolog';
+import type { TangoHandle } from 'tangolog';
 import { Random } from '../../../actors/simulation/random.ts';
 import { noteWriter } from './notes.ts';
 import type { StressClient, StressClientOptions } from './object-client.ts';
@@ -12,20 +12,20 @@ const CLIENTS = {
 
 export type ClientKind = keyof typeof CLIENTS;
 
-export interface ClientConfig extends Pick<StressClientOptions, 'client' | 'round' | 'lanes'> {
+export interface ClientConfig
+  extends Pick<StressClientOptions, 'link' | 'client' | 'round' | 'lanes'> {
   readonly kind: ClientKind;
   readonly handle: TangoHandle;
-  readonly link?: AttachOptions['link'];
   readonly seed: number;
   /** The folder for the notes. */
   readonly folder: string;
 }
 
 export async function openClient(config: ClientConfig): Promise<StressClient> {
-  const { kind, handle, link, seed, folder, ...work } = config;
+  const { kind, handle, seed, folder, ...work } = config;
   // The bundled package loads three times faster, but the other client kinds use classes from the sources.
   const { attach } = await (kind === 'log' ? import('tangolog') : import('../../tango.ts'));
-  const tango = await attach(handle, { link });
+  const tango = await attach(handle, { link: work.link });
   const Client = await CLIENTS[kind]();
   return Client.open({ tango, note: noteWriter(folder), random: new Random(seed), ...work });
 }

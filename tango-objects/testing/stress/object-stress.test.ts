@@ -10,7 +10,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount, IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { checkStrictSerializability } from '../checkers/strict-serializability.ts';
-import { ROUND_EVENTS } from '../support/round-events.ts';
+import { ROUND_EVENTS, type RoundEvent } from '../support/round-events.ts';
 import { type KillStressOptions, killStress, type RoundReport } from './kill-stress.ts';
 import { BURST, type PlannedOperation, type PlannedTransaction } from './list-client.ts';
 import type { ClientRecord } from './object-client.ts';
@@ -19,8 +19,8 @@ import { contentionOf, transactionsOf } from './object-history.ts';
 const TRANSACTIONS = amount('TRANSACTIONS', { short: 0, long: 12_000 });
 const REPRO_COMMAND = `SEED=${SEED} TRANSACTIONS=${TRANSACTIONS} node ${process.argv[1]}`;
 const HAS_MANY = TRANSACTIONS > 20_000;
-/** Conflicts within a round depend on timing, so a run without them is followed by another. */
-const RUNS_MAX = 5;
+/** The test stops waiting for the events of a round after this many bursts that should cause them. */
+const PAUSED_BURSTS_MAX = 500;
 const MIB = 2 ** 20;
 
 const DEFAULTS: KillStressOptions = {
@@ -38,17 +38,23 @@ const stress = suite('object stress');
   `${TRANSACTIONS} transactions under faults are strictly serializable`,
   () =>
     killStress(DEFAULTS, async (one) => {
-      const missing = new Set(ROUND_EVENTS);
-      for (let runs = 0; missing.size > 0 && runs < RUNS_MAX; runs++) {
-        const report = await one.round('lists', { operations: TRANSACTIONS });
-        checkReport(report);
-        for (const { input } of report.records)
-          for (const event of (input as PlannedTransaction).roundEvents ?? [])
-            missing.delete(event);
-      }
-      assert.equal([...missing], [], 'every event of a round has occurred');
+      checkReport(await one.round('lists', { operations: TRANSACTIONS, isWarm }));
     }),
 );
+
+/**
+ * Holds the faults back until every event of a round has occurred. Otherwise they can kill each thread with
+ * the mailbox link before it has run a round.
+ */
+function isWarm(records: readonly ClientRecord[]): boolean {
+  const bursts = records.filter(({ input }) => (input as PlannedTransaction).pauses).length;
+  return missingEvents(records).length === 0 || bursts > PAUSED_BURSTS_MAX;
+}
+
+function missingEvents(records: readonly ClientRecord[]): RoundEvent[] {
+  const events = records.flatMap(({ input }) => (input as PlannedTransaction).roundEvents ?? []);
+  return ROUND_EVENTS.filter((event) => !events.includes(event));
+}
 
 function checkReport(report: RoundReport): void {
   const { records, faults, ms } = report;
@@ -75,6 +81,8 @@ function checkReport(report: RoundReport): void {
   const unknown = records.filter(({ outcome }) => outcome === 'unknown').length;
   const killed = faults.client * DEFAULTS.lanes * BURST;
   assert.ok(unknown <= killed + records.length / 1000, `few outcomes are unknown: ${unknown}`);
+  const missing = missingEvents(records);
+  assert.equal(missing, [], `every event of a round has occurred: missing=${missing}`);
 }
 
 const RECORD: ClientRecord = { client: 1, call: 10, return: 20, outcome: 'ok', input: {} };
