@@ -15,7 +15,11 @@ import { dataBytesOf } from '../base/state-growth.ts';
 import { BLOCK_BYTES } from '../base/table-bytes.ts';
 import type { Rebase, Steps } from '../base/table-state.ts';
 import type { TableView } from '../base/table-view.ts';
-import { allowanceOf, type CheckpointContext } from '../checkpoints/state-encoder.ts';
+import {
+  allowanceOf,
+  type CheckpointContext,
+  nextBackgroundSlice,
+} from '../checkpoints/state-encoder.ts';
 import { openLevels } from '../playback/table-file.ts';
 import {
   type Position,
@@ -261,12 +265,12 @@ export class LargeViews {
   ): Procedure<void> {
     const { client, playback } = this.#context;
     const timeSlice = new TimeSlice(client.context);
-    yield* timeSlice.next();
+    yield* nextBackgroundSlice(timeSlice, this.#context);
     while (isActive()) {
       let wait: ReturnType<typeof step> = RETRY;
       playback.tryRunObjectCode(() => (wait = step()));
       if (wait) yield wait;
-      else if (timeSlice.isOver()) yield* timeSlice.next();
+      else if (timeSlice.isOver()) yield* nextBackgroundSlice(timeSlice, this.#context);
     }
   }
 

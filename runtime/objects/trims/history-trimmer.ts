@@ -1,4 +1,8 @@
-/** Trims the log, automatically according to `historyBytes`, and on request for `tango.forget`. */
+/**
+ * Trims the log, automatically according to `historyBytes`, and on request for `tango.forget`. It examines
+ * each checkpoint while that is still in memory, so that the trim need not read the file.
+ * Benchmark: the p99.9 of `tangolog bench ycsb --records 1000 --rate 10000 --seconds 30 --durability later`.
+ */
 import { nominalBytes } from '../../../actors/log-memory.ts';
 import type { CheckpointTable, PositionedSummary } from '../base/checkpoint-table.ts';
 import { replacedBy, replacedTo } from '../checkpoints/replaced-range.ts';
@@ -23,10 +27,7 @@ import { TableWait } from './table-wait.ts';
 /** By default, the history's share of the log is `compaction.trigger`, clamped to these bounds. */
 const [HISTORY_SHARE_MIN, HISTORY_SHARE_MAX] = [1 / 4, 7 / 16];
 const TABLE_POLL_MS = 2;
-/**
- * The most bytes of the log that #followCheckpoints() searches at once.
- * Benchmark: the p99.9 of `tangolog bench ycsb --records 1000 --rate 10000 --seconds 30 --durability later`.
- */
+/** The most bytes of the log that #followCheckpoints() searches at once. */
 const FOLLOWED_BYTES_MAX = 16 * 2 ** 20;
 
 export class HistoryTrimmer {
@@ -36,10 +37,7 @@ export class HistoryTrimmer {
   readonly #interims: KnownInterims;
   /** Checkpoints below this position cannot be found, because the file is damaged there. */
   #readableFrom: Position = 0;
-  /**
-   * Caches replacedBy(), which may read many entries, by the position of the checkpoint record.
-   * Benchmark: `tangolog bench large-maps`, row "overwrites, reader pause".
-   */
+  /** Caches replacedBy(), which may read many entries, by the position of the checkpoint record. */
   readonly #replaced = new Map<Position, Position>();
 
   /** @param trigger The option `compaction.trigger`. */
