@@ -127,7 +127,7 @@ test('a checkpoint does not grow a file of the maximum size, although the log ha
 
 test('log.append leaves the space of the next checkpoint', () => {
   const { first } = store(3 * MIB, MIB);
-  first.run = (procedure, completion) => completion.done(run(procedure));
+  first.run = (procedure, completion) => completion?.done(run(procedure));
   const outcomes = Array.from({ length: 30 }, () => new Deferred<number>());
   for (const outcome of outcomes) first.append(new Uint8Array(50_000), [], false, outcome);
   assert.equal(

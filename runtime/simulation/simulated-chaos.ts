@@ -154,7 +154,7 @@ export class Chaos {
     this.#world.schedule(this.#random.exponential(100), () => client.suspects.delete(thread.index));
     if (!isWatched) return void this.#log.run(index, repair);
     this.#world.actAfter(HOUSEKEEPER, 0, () => {
-      this.#log.hosted(HOUSEKEEPER)?.within(() => client.run(repair(client), IGNORED));
+      this.#log.hosted(HOUSEKEEPER)?.within(() => client.run(repair(client)));
     });
   }
 
@@ -275,5 +275,3 @@ export class Chaos {
     };
   }
 }
-
-const IGNORED = { done: () => {}, failed: () => {} };

@@ -98,5 +98,5 @@ export function evict(client: LogAccess): void {
   // Advance the mark BEFORE the units drop anything. A reader that does not find a position in the units then
   // checks the mark again, and reads the file.
   sequencer.raiseWindowMark(position);
-  client.run(dropFromUnits(client, position), { done: () => {}, failed: () => {} });
+  client.run(dropFromUnits(client, position));
 }

@@ -48,15 +48,14 @@ export class StateOffers {
    * BEFORE appending the mark.
    */
   *request(objects: readonly ObjectId[]): Procedure<void> {
-    const { views } = this.#context.client.memory;
-    const { space } = this.#context.client;
+    const { memory, space } = this.#context.client;
     const hasSpace = space.free() >= space.used();
     const shouldRequest = hasSpace && objects.length > 0 && objects.length <= REQUESTED_OBJECTS_MAX;
     const list = shouldRequest
       ? yield* this.#appender.parts([encodeValue(objects, LIST_DESCRIPTION)])
       : [];
     const isRequested = list.length === 1;
-    views.requestStates(isRequested ? list[0] : -1);
+    memory.views.requestStates(isRequested ? list[0] : -1);
     this.#requestedCount = isRequested ? objects.length : 0;
   }
 
@@ -83,29 +82,25 @@ export class StateOffers {
       // On a slow disk, an offer takes long. Writing its states a second time would take even longer.
       if (pending !== progress) [progress, progressMs] = [pending, context.now()];
       const endMs = pending < 0 ? progressMs + DELIVERY_TIMEOUT_MS : startMs + RESPONSE_TIMEOUT_MS;
-      if (
-        found.size === this.#requestedCount ||
-        pendingThreads.size === 0 ||
-        context.now() >= endMs
-      )
-        return found;
+      const isComplete = found.size === this.#requestedCount || pendingThreads.size === 0;
+      if (isComplete || context.now() >= endMs) return found;
       yield* pause(POLL_MS);
     }
   }
 
   /** Called when playback reaches another thread's mark. Freezes and offers the requested views. */
   onMark(mark: Position, writer: number): void {
-    const { views } = this.#context.client.memory;
+    const { client, host } = this.#context;
+    const { views } = client.memory;
     // A checkpoint that has already ended needs no states.
     const isCheckpointRunning = views.owner(AdvisoryLock.CHECKPOINT) === writer && !this.isOffering;
+    const requested = isCheckpointRunning ? this.#listAt<ObjectId>(views.requestedStates()) : [];
     const players = new Map<ObjectId, Player>();
-    for (const object of this.#listAt<ObjectId>(
-      isCheckpointRunning ? views.requestedStates() : -1,
-    )) {
+    for (const object of requested) {
       const player = this.#encoder.hosted(object);
-      if (player?.writer === this.#context.client.incarnation) players.set(object, player);
+      if (player?.writer === client.incarnation) players.set(object, player);
     }
-    views.offer(this.#context.host.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
+    views.offer(host.thread, mark, players.size === 0 ? NO_STATES : STATES_COMING);
     if (players.size === 0) return;
     this.isOffering = true;
     this.#encoder.clear();
@@ -114,11 +109,9 @@ export class StateOffers {
       this.#encoder.clear();
       this.isOffering = false;
       // If the offer has failed, withdraw it so that the other thread stops waiting.
-      if (isComing(views.offerOf(this.#context.host.thread, mark))) {
-        views.offer(this.#context.host.thread, mark, NO_STATES);
-      }
+      if (isComing(views.offerOf(host.thread, mark))) views.offer(host.thread, mark, NO_STATES);
     };
-    this.#context.client.run(this.#offer(mark, writer), { done: cleanUp, failed: cleanUp });
+    client.run(this.#offer(mark, writer), { done: cleanUp, failed: cleanUp });
   }
 
   *#offer(mark: Position, writer: number): Procedure<void> {

@@ -77,7 +77,7 @@ export class Backpressure {
     // A program that always exits soon after its first change would otherwise never finish a checkpoint.
     if (compaction.isOverdue()) {
       // A failed checkpoint does not concern the change that waits.
-      client.run(compaction.run(), { done: () => {}, failed: () => {} });
+      client.run(compaction.run());
       yield* untilRejected(client, () => !compaction.isOverdue() || client.waitingReads > 0);
     }
     try {

@@ -234,8 +234,7 @@ export class LargeViews {
     const ended = (): void => {
       this.running--;
       if (!isCancelled()) view.endRunning();
-      const release = this.#release(heldBytes, tableBytes);
-      this.#context.client.run(release, { done: () => {}, failed: () => {} });
+      this.#context.client.run(this.#release(heldBytes, tableBytes));
       if (view.waitingSection !== undefined) this.#start(view, view.waitingSection);
     };
     this.running++;
