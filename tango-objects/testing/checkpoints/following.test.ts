@@ -9,7 +9,7 @@ import { EntryReader } from '../../../shared-memory/entry-reader.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
-import { ViewTable } from '../../../shared-memory/view-table.ts';
+import { STATES_COMING, ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
 import { countCalls, idlePolls } from '../support/call-counts.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
@@ -125,16 +125,23 @@ following(
     await others[0].checkpoint();
     // The other two threads jump to the checkpoint and skip the first thread's writes.
     for (const other of others) await other.sync();
-    const given = await countOfferedStates(async () => {
+    const checkpointAndPlay = async (): Promise<void> => {
       let isOver = false;
       const checkpoint = one.checkpoint().then(() => {
         isOver = true;
       });
       while (!isOver) for (const other of others) await other.sync();
       await checkpoint;
-    });
+    };
+    // Count the offers that begin, because the checkpoint ends after the first complete one.
+    const begun = await countCalls(
+      ViewTable.prototype,
+      'offer',
+      checkpointAndPlay,
+      (_thread, _mark, offer: number) => offer === STATES_COMING,
+    );
     // On a busy machine, no thread may offer a state in time.
-    assert.ok(given <= 1, `states given: ${given}`);
+    assert.ok(begun <= 1, `offers begun: ${begun}`);
   },
 );
 
