@@ -6,7 +6,10 @@ import { WebSessions } from './web-sessions.ts';
 
 export type { SessionStoreOptions };
 
-type Session = Parameters<SessionStore['set']>[1];
+type Session = Parameters<SessionStore['set']>[1] & {
+  /** Since version 11.2, `regenerate()` retains a session's id in the store, and changes its generation. */
+  readonly __fastifySessionMetadata?: { readonly generation?: string };
+};
 
 /**
  * Creates the `store` for `@fastify/session`. Each session is stored as JSON under its id until its cookie
@@ -20,6 +23,15 @@ export function store(map: GivenMap<string, string>, options?: SessionStoreOptio
     get: (id, callback) =>
       sessions.respond(callback, () => sessions.get(id).then((found) => found ?? null)),
     set: (id, session, callback) => sessions.respond(callback, () => sessions.set(id, session)),
+    compareAndSet: (id, expected, session, callback) => {
+      const check = (stored: Session | undefined): Error | undefined =>
+        stored && (stored.__fastifySessionMetadata?.generation ?? id) === expected
+          ? undefined
+          : Object.assign(new Error('the session has ended or was regenerated'), {
+              code: 'ENOENT',
+            });
+      sessions.respond(callback, () => sessions.replace(id, session, check));
+    },
     destroy: (id, callback) => sessions.respond(callback, () => sessions.destroy(id)),
   };
 }

@@ -71,6 +71,31 @@ export class WebSessions<Session extends WebSession> {
   }
 
   /**
+   * Like set(), but atomically passes the stored session to `check` first. If `check` returns an error,
+   * nothing changes, and the call fails with that error.
+   */
+  replace(
+    id: string,
+    session: Session,
+    check: (stored: Session | undefined) => Error | undefined,
+  ): Promise<void> {
+    const { map, prefix, log } = this.#keys;
+    const [key, json, endsAt] = [prefix + id, JSON.stringify(session), this.#deadlineOf(session)];
+    const isInTransaction = log.isInTransaction();
+    const outcome = this.#keys.update(key, () => {
+      const error = check(this.#load(key));
+      if (error !== undefined && isInTransaction) throw error;
+      // Throwing would repeat the other calls of the group, and later changes could overtake them.
+      if (error !== undefined) return error;
+      const leftMs = endsAt - clockMs();
+      if (leftMs <= 0) map.deleteSync(key);
+      else map.setSync(key, json, { ttlMs: ttlOf(leftMs) });
+      return undefined;
+    });
+    return this.#sendNow(outcome.then((error) => error && Promise.reject(error)));
+  }
+
+  /**
    * Stores the session's cookie and renews its deadline. It keeps the stored data, so it neither undoes what
    * another request has saved nor revives a destroyed session.
    */

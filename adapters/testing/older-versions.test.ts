@@ -1,5 +1,5 @@
 /**
- * Tests the adapters with older major versions of their packages. Run it with SUITES=1, after `npm ci
+ * Tests the adapters with older versions of their packages. Run it with SUITES=1, after `npm ci
  * --prefix adapters/testing/suites`.
  */
 
@@ -87,6 +87,7 @@ testCases({ '@fastify/rate-limit': 'fastify-rate-limit-10' }, fastifyLimitWithou
 testCases({ 'express-rate-limit': 'express-rate-limit-7' }, '^express-rate-limit(?!.*twice)', 9);
 
 testProgram('fastify-session', { '@fastify/session': 'fastify-session-10', ...FASTIFY_4 });
+testProgram('fastify-session', { '@fastify/session': 'fastify-session-11.1' });
 for (const keyv of ['keyv-4', 'keyv-5.0', 'keyv']) testProgram('keyv', { keyv });
 for (const alias of ['cache-manager-6.1', 'cache-manager-6']) {
   testProgram('cache-manager', { 'cache-manager': alias });

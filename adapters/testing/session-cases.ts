@@ -62,6 +62,49 @@ export const sessionCases: Cases = {
     });
   },
 
+  async 'fastify-session: a request in progress cannot undo destroy() or regenerate()'({ maps }) {
+    const [slow, fast] = (await maps()).map((map) =>
+      fastify()
+        .register(fastifyCookie)
+        .register(fastifySession, { ...OPTIONS, store: fastifyStore(map) }),
+    );
+    let meanwhile: () => Promise<unknown>;
+    slow.get('/', (request) => meanwhile().then(() => act(request, 'count')));
+    fast.get<{ Params: { action: Action } }>('/:action', (request) =>
+      act(request, request.params.action),
+    );
+    for (const [action, visits] of Object.entries({ count: '2', destroy: '0', regenerate: '0' })) {
+      const [cookie] = String((await fast.inject('/count')).headers['set-cookie']).split(';');
+      meanwhile = () => fast.inject({ url: `/${action}`, headers: { cookie } });
+      assert.equal((await slow.inject({ url: '/', headers: { cookie } })).body, '2');
+      assert.equal((await fast.inject({ url: '/look', headers: { cookie } })).body, visits, action);
+    }
+  },
+
+  async 'fastify-session: compareAndSet is atomic, and needs a live session'(setting) {
+    const views = await setting.maps();
+    const stores = views.map((map) => fastifyStore(map, { prefix: 'p:' }));
+    const withGeneration = (generation: string, leftMs = HOUR_MS) =>
+      ({ ...sessionOf(generation, leftMs), __fastifySessionMetadata: { generation } }) as never;
+    const replace = (view: number, expected: string, next: string, leftMs?: number) =>
+      promisify(stores[view].compareAndSet)('a', expected, withGeneration(next, leftMs));
+    await assert.rejects(replace(0, 'a', 'b'), { code: 'ENOENT' });
+    // A session of version 11.1 has no generation.
+    await promisify(stores[0].set)('a', sessionOf('ann') as never);
+    const results = await Promise.allSettled([0, 1, 0, 1].map((view) => replace(view, 'a', 'b')));
+    const codes = results.map((result) => ('reason' in result ? result.reason.code : 'saved'));
+    assert.deepEqual(codes.sort(), ['ENOENT', 'ENOENT', 'ENOENT', 'saved']);
+    const stale = () => stores[0].compareAndSet('a', 'a', withGeneration('c'), () => {});
+    await assert.rejects(setting.tango.transact(stale), { code: 'ENOENT' });
+    await replace(1, 'b', 'c', 2 * HOUR_MS);
+    assert.equal(views[1].expiresAt('p:a'), Date.now() + 2 * HOUR_MS);
+    setting.pass(2 * HOUR_MS);
+    await assert.rejects(replace(0, 'c', 'd'), { code: 'ENOENT' });
+    await promisify(stores[0].set)('a', withGeneration('d'));
+    await replace(1, 'd', 'e', 0);
+    assert.equal(await promisify(stores[0].get)('a'), null);
+  },
+
   async 'express-session: touch neither undoes a save nor revives a session'({ maps }) {
     const [one, other] = (await maps()).map((map) => promisifiedStore(map));
     await one.set('a', sessionOf('new', HOUR_MS));
@@ -163,6 +206,7 @@ export const sessionCases: Cases = {
       () => sessions.destroy('a', done),
       () => sessions.clear(done),
       () => forFastify.set('b', sessionOf('bob') as never, done),
+      () => forFastify.compareAndSet('p:a', 'p:a', sessionOf('bob') as never, done),
       () => forFastify.destroy('damaged', done),
     ]) {
       await assert.rejects(tango.transact(call, { readOnly: true }), /read-only/, String(call));
