@@ -20,8 +20,8 @@ import { recordFlagsOf, recordOptions } from './records/record-flags.ts';
 
 const IMPORT_HELP = `
 Without --map, the input is an export (docs/reference/format.md), and the
-directory must not contain a store. With --map, the input is CSV, TSV, a JSON
-array or JSON Lines (docs/guides/importing.md), and the store may exist:
+directory must not contain a store. With --map, the input is CSV, TSV, JSON
+or JSON Lines (docs/guides/importing.md), and the store may exist:
 
   tangolog import data users.csv --map users --key id --type age=number
 `;

@@ -5,6 +5,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { count } from '../../common/text/numbers.ts';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
+import { CHANGE_BYTES_MAX } from '../../runtime/objects/values/value-limits.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import {
@@ -165,7 +166,9 @@ async function* readLines(
 ): AsyncGenerator<ReadLine[]> {
   // Invalid JSON is reported only when another line follows, because the last line may merely be truncated.
   let pendingError: TangoError | undefined;
-  for await (const texts of textLines(unzipped(source, isPartial), lineError)) {
+  let isFirst = true;
+  const check = (start: Buffer): boolean => !isFirst || checkFirstLine(start);
+  for await (const texts of textLines(unzipped(source, isPartial), lineError, check)) {
     const lines: ReadLine[] = [];
     let isFinal = false;
     for (const { number, text } of texts) {
@@ -178,6 +181,7 @@ async function* readLines(
         isFinal = !(error instanceof InvalidJsonError);
       }
     }
+    isFirst &&= lines.length === 0;
     if (lines.length > 0) yield lines;
     if (isFinal) throw pendingError;
   }
@@ -187,6 +191,18 @@ async function* readLines(
     pendingError.code,
     `${pendingError.message}; ${text}, --partial leaves it out`,
   );
+}
+
+/**
+ * Throws if the start of a line shows that the input is other JSON, which may be a single line of any size.
+ * Returns true if the line may be part of an export, and false if that is not known yet.
+ */
+function checkFirstLine(start: Buffer): boolean {
+  const text = start.toString('utf8', 0, 256).trim();
+  const isObject = text === '' || text.startsWith('{');
+  if (isObject && start.includes('"object"') && start.includes('"class"')) return true;
+  if (isObject && start.length <= CHANGE_BYTES_MAX) return false;
+  throw new LineError(`a line must be a JSON object with "object" and "class": ${show(text)}`);
 }
 
 interface StartedObject {

@@ -1,7 +1,7 @@
 /**
  * Splits a byte stream into lines of text. It accepts UTF-8, and the UTF-16 that some editors and
  * spreadsheets write, with or without a byte-order mark and with any line endings. Only the lines of one
- * chunk are in memory at a time, unless the lines end in a carriage return without a line feed.
+ * chunk are in memory at a time.
  */
 import { TextDecoder } from 'node:util';
 import { LineError } from '../../tango-objects/export/class-lines.ts';
@@ -14,26 +14,32 @@ export interface TextLine {
   readonly text: string;
 }
 
-const LINE_FEED = 0x0a;
+const [LINE_FEED, CARRIAGE_RETURN] = [0x0a, 0x0d];
+const CHECKED_BYTES_MIN = 1024;
 /** The most bytes that are decoded in one call. */
 const SLICE_BYTES = 16 * 1024 * 1024;
 
 /**
  * Yields the non-empty lines of each chunk, because a promise per line would cost as much as parsing it.
- * `makeError` creates the error for a line that cannot be decoded.
+ * `makeError` creates the error for a line that cannot be decoded. `checkStart` gets the start of a long
+ * line whenever its length has doubled, until it returns true. It may throw a LineError.
  */
 export async function* textLines(
   source: AsyncIterable<Uint8Array>,
   makeError: (line: number, cause: LineError) => Error,
+  checkStart: (start: Buffer) => boolean = () => true,
 ): AsyncGenerator<TextLine[]> {
   const decoder = new TextDecoder('utf-8', DECODER_OPTIONS);
   let number = 0;
   let lines: TextLine[] = [];
   let parts: Uint8Array[] = [];
+  let [partBytes, checkAtBytes] = [0, CHECKED_BYTES_MIN];
   const endLine = (isEnded: boolean): void => {
     // A line without a terminator may be truncated, so ignore a partial character at its end.
     const whole = decode(decoder, parts.length === 1 ? parts[0] : Buffer.concat(parts), !isEnded);
     parts = [];
+    partBytes = 0;
+    checkAtBytes = CHECKED_BYTES_MIN;
     // JSON values cannot contain a raw carriage return, so a lone one is a line ending.
     for (const line of (whole.endsWith('\r') ? whole.slice(0, -1) : whole).split('\r')) {
       number++;
@@ -49,7 +55,16 @@ export async function* textLines(
         endLine(true);
         from = end + 1;
       }
-      if (from < piece.length) parts.push(piece.subarray(from));
+      // A carriage return in the last byte may be the start of a CRLF.
+      const end = from + piece.subarray(from, -1).lastIndexOf(CARRIAGE_RETURN) + 1;
+      if (end > from) {
+        parts.push(piece.subarray(from, end));
+        endLine(true);
+      }
+      if (end < piece.length) parts.push(piece.subarray(end));
+      partBytes += piece.length - end;
+      if (partBytes >= checkAtBytes)
+        checkAtBytes = checkStart(Buffer.concat(parts)) ? Infinity : 2 * partBytes;
       if (lines.length > 0) yield lines;
       lines = [];
     }

@@ -1,5 +1,6 @@
 /** Finds the delimiter and the header of a CSV or TSV file, and names its columns. */
 import { show } from '../../../common/arguments.ts';
+import { checkIsHeader, NO_HEADER_REMEDY } from './csv-first-row.ts';
 import { type Dialect, firstRow, type Header, isBlank, sampleRows, widthOf } from './csv-rows.ts';
 import { headerByShape } from './csv-shape.ts';
 import { HEAD_LENGTH_MAX, LINE_BREAKS } from './input-text.ts';
@@ -21,11 +22,18 @@ interface Candidate extends Header {
 
 /** Finds the header by the names in `--key`, or else by the shape of the rows and the names in `--type`. */
 export function findHeader(head: string, options: RecordOptions): Header {
-  const { key, type, delimiter = ',', quotes = true } = options;
+  const { key, type, fields, delimiter = ',', quotes = true } = options;
   const lines = head.slice(0, HEAD_LENGTH_MAX).split(LINE_BREAKS, HEAD_LINES_MAX);
-  if (key === undefined) {
-    const named = type && headerWith([...type.keys()], lines, options);
-    if (named !== undefined && named.width > 1) return named;
+  // A name such as `1` may be meant as a column's number, and then matches a cell of the first record.
+  const checked = (header: Header, names: string): Header => {
+    const isDoubtful = header.skipped === 0 && /^[\d,]+$/.test(names) && !options.headerLine;
+    const [first, ...below] = isDoubtful ? sampleRows(lines, header.dialect) : [];
+    if (first !== undefined) checkIsHeader(first, below);
+    return header;
+  };
+  if (key === undefined || fields !== undefined) {
+    const named = type && !fields ? headerWith([...type.keys()], lines, options) : undefined;
+    if (type && named && named.width > 1) return checked(named, [...type.keys()].join());
     const isCut = head.length > HEAD_LENGTH_MAX && lines.length > 1;
     return headerByShape(isCut ? lines.slice(0, -1) : lines, options);
   }
@@ -37,7 +45,7 @@ export function findHeader(head: string, options: RecordOptions): Header {
       ({ cells }) => cells.length > 1,
     );
   const found = whole?.width === 1 && split && hasColumns(split) ? split : (whole ?? split);
-  if (found !== undefined) return found;
+  if (found !== undefined) return checked(found, key);
   // The error message lists the fields of the most likely header.
   const candidates = allCandidates(lines, options);
   return (
@@ -71,7 +79,7 @@ function headerWith(
   return named.find((row) => row.width > 1 && isNext(row)) ?? first;
 }
 
-export function hasName(cells: readonly string[], name: string): boolean {
+function hasName(cells: readonly string[], name: string): boolean {
   return cells.map(folded).includes(folded(name));
 }
 
@@ -111,9 +119,9 @@ function candidatesOf(
 }
 
 /** Returns the field name for a column that has no name in the header. */
-export function defaultName(column: number, header: readonly string[]): string {
+export function defaultName(column: number, header: ReadonlySet<string>): string {
   let name = `column${column + 1}`;
-  while (header.includes(name)) name += '_';
+  while (header.has(name)) name += '_';
   return name;
 }
 
@@ -127,7 +135,8 @@ export function nameColumns(
   note: Note,
 ): string[] {
   const names = cells.map((cell) => cell.trim());
-  const written = names.map((name, column) => name || defaultName(column, names));
+  const used = new Set(names);
+  const written = names.map((name, column) => name || defaultName(column, used));
   const chosen = new Set<number>();
   const keyNames = keyNamesIn(written, options);
   for (const name of new Set([...keyNames, ...(options.type?.keys() ?? [])])) {
@@ -140,8 +149,9 @@ export function nameColumns(
     names[column] = name;
   }
   const seen = new Set<string>();
+  const remedy = `replace it with --fields and --header-line; ${NO_HEADER_REMEDY}`;
   for (const name of names) {
-    if (seen.has(name)) throw inputError(`the header has the field ${show(name)} twice`);
+    if (seen.has(name)) throw inputError(`the header has the field ${show(name)} twice; ${remedy}`);
     if (name !== '') seen.add(name);
   }
   return names;
@@ -157,7 +167,7 @@ function findColumn(names: readonly string[], wanted: string, flag: '--key' | '-
   if (names.includes(wanted)) return names.indexOf(wanted);
   const similar = names.filter((name) => folded(name) === folded(wanted));
   if (similar.length === 1) return names.indexOf(similar[0]);
-  const remedy = ' (if this line is a title, use --header-line; see also --delimiter)';
+  const remedy = ' (for a title, use --header-line; for a record, --fields; see also --delimiter)';
   const text = `the header has no field ${show(wanted)} for ${flag}${flag === '--key' ? remedy : ''}`;
   throw inputError(`${text}: ${listFields(wanted, names)}`);
 }

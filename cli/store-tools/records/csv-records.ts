@@ -1,20 +1,16 @@
 /** Reads the records of a CSV or TSV file: one object per row, with the field names of the header. */
 import { show } from '../../../common/arguments.ts';
 import { count } from '../../../common/text/numbers.ts';
-import {
-  defaultName,
-  findHeader,
-  HEAD_LINES_MAX,
-  hasName,
-  keyNamesIn,
-  nameColumns,
-} from './csv-header.ts';
+import { NO_HEADER_REMEDY } from './csv-first-row.ts';
+import { defaultName, findHeader, HEAD_LINES_MAX, keyNamesIn, nameColumns } from './csv-header.ts';
 import { csvRows, isBlank, type Row } from './csv-rows.ts';
+import { hasEscapes } from './dump-escapes.ts';
 import { FieldConverter } from './field-types.ts';
 import { countLineBreaks, LINE_BREAKS, peekText, skipLines } from './input-text.ts';
 import {
   atLine,
   type Fields,
+  folded,
   type InputRecord,
   inputError,
   isTotals,
@@ -38,7 +34,9 @@ export async function* csvRecords(
     const title = head.split(LINE_BREAKS, skipped).join('\n');
     note(`skipped ${count(skipped, 'line')} above the header: ${show(title)}`);
   }
-  let columns: Columns | undefined;
+  // With --header-line, the names in --fields replace a header.
+  const names = options.headerLine === undefined ? options.fields : undefined;
+  let columns = names && new Columns(names, { ...options, ...dialect }, note);
   let last: Row | undefined;
   for await (const rows of csvRows(skipLines(all, skipped), dialect, headerLine + skipped)) {
     const filled = rows.filter(({ cells }) => !cells.every(isBlank));
@@ -59,10 +57,11 @@ function columnsOf({ line, cells }: Row, options: RecordOptions, note: Note): Co
   // No key confirms this header, and a title can have the same shape.
   if ((options.key ?? options.headerLine) === undefined) {
     const fields = listFields(undefined, cells.map((cell) => cell.trim()).filter(Boolean));
-    note(`line ${line} is the header (if it is a title, use --header-line): ${fields}`);
+    const text = `line ${line} is the header (if it is a title, use --header-line)`;
+    note(`${text}: ${fields}; ${NO_HEADER_REMEDY}`);
   }
   try {
-    return new Columns(cells, options, note);
+    return new Columns(options.fields ?? cells, options, note);
   } catch (error) {
     throw atLine(line, error);
   }
@@ -76,16 +75,19 @@ class Columns {
   readonly #template: Fields;
   /** The fewest cells of a row. A row may omit the unnamed columns at the end. */
   readonly #cellsMin: number;
-  /** The names given to the unnamed columns that have had a value. */
-  readonly #givenNames: string[] = [];
+  /** The field name of each column, in case it has no name in the header. */
+  readonly #defaultNames: readonly string[];
   readonly #options: RecordOptions;
   readonly #note: Note;
   readonly #converter: FieldConverter;
   #isFirstRow = true;
+  #hasUsedDefault = false;
 
   constructor(header: readonly string[], options: RecordOptions, note: Note) {
     this.#header = header.map(simplified);
     this.#names = nameColumns(header, options, note);
+    const used = new Set(this.#names);
+    this.#defaultNames = header.map((_, column) => defaultName(column, used));
     this.#template = Object.fromEntries(this.#names.filter(Boolean).map((name) => [name, '']));
     this.#cellsMin = this.#names.findLastIndex(Boolean) + 1;
     this.#options = options;
@@ -109,48 +111,56 @@ class Columns {
     for (let column = 0; column < cells.length; column++) {
       const name = this.#names[column];
       if (name !== '') fields[name] = cells[column];
-      else if (!isBlank(cells[column]))
-        fields[(this.#givenNames[column] ??= this.#giveName(column))] = cells[column];
+      else if (!isBlank(cells[column])) fields[this.#defaultName(column)] = cells[column];
     }
     this.#converter.convert(fields);
     return fields;
   }
 
   #check(cells: readonly string[]): void {
-    const { length } = this.#header;
+    const [{ length }, { fields }] = [this.#header, this.#options];
     if (cells.length > length && cells.some((cell) => /^ +"/.test(cell)))
       throw inputError('the row has too many cells; remove the space before each opening quote');
     if (cells.length < this.#cellsMin || cells.length > length) {
-      const text = `the row has ${count(cells.length, 'cell')}, but the header has ${length}`;
+      const text = `the row has ${count(cells.length, 'cell')}, but ${fields ? '--fields' : 'the header'} has ${length}`;
       const delimiter = show(this.#options.delimiter);
       const remedy =
         cells.length > length
           ? `quote a cell that contains ${delimiter}, and remove a surplus ${delimiter} at the end`
           : `add the missing ${delimiter}, or remove the line if it is not a record`;
-      const other = this.#isFirstRow ? '; if this row is the header, use --header-line' : '';
+      const other =
+        this.#isFirstRow && !fields ? '; if this row is the header, use --header-line' : '';
       const single =
         length === 1 && this.#options.delimiter === ','
           ? '; for a single column, use --delimiter tab'
           : '';
       throw inputError(`${text}; ${remedy}${other}${single}`);
     }
+    const remedy = fields ? 'skip it with --header-line' : `remove it; ${NO_HEADER_REMEDY}`;
     // In a list of words, the name of the only column may well be one of the words.
     if (length > 1 && cells.every((cell, column) => simplified(cell) === this.#header[column]))
-      throw inputError('the row repeats the header; remove it');
+      throw inputError(`the row repeats ${fields ? '--fields' : 'the header'}; ${remedy}`);
   }
 
   /** Notes the signs that a valid file may not mean what its author intended. */
   #noteDoubts(cells: readonly string[]): void {
-    const { delimiter, type } = this.#options;
+    const { delimiter, type, fields = [] } = this.#options;
     if (this.#isFirstRow) {
       const names = [...keyNamesIn(this.#names, this.#options), ...(type?.keys() ?? [])];
-      if (names.some((name) => hasName(cells, name)))
+      const values = new Set(cells.map(folded));
+      if ([...names, ...fields].some((name) => values.has(folded(name))))
         this.#note(
           "the first record contains a field's name; if it is the header, use --header-line",
         );
     }
     this.#isFirstRow = false;
+    const mayBeDump =
+      delimiter === '\t' || cells.length === 1 || this.#options.null?.includes('\\N');
     for (const cell of cells) {
+      if (mayBeDump && hasEscapes(cell, this.#options))
+        this.#note(
+          "backslash escapes are stored as written; for a database's dump, use --unescape",
+        );
       if (delimiter === '\t' && cell.includes('\t'))
         this.#note('quotes enclose a tab; if they are ordinary characters, use --no-quotes');
       if (cell === '' || (cell[0] !== ' ' && cell[cell.length - 1] !== ' ')) continue;
@@ -160,9 +170,11 @@ class Columns {
     }
   }
 
-  #giveName(column: number): string {
-    const name = defaultName(column, this.#names);
-    this.#note(`column ${column + 1} has no name, and becomes the field ${show(name)}`);
+  #defaultName(column: number): string {
+    const name = this.#defaultNames[column];
+    if (!this.#hasUsedDefault)
+      this.#note(`columns without a name become fields like ${show(name)}`);
+    this.#hasUsedDefault = true;
     return name;
   }
 }

@@ -1,4 +1,5 @@
 /** Finds the delimiter and the header from the shape of the first rows, if no flag names a field. */
+import { checkIsHeader, NO_HEADER_REMEDY } from './csv-first-row.ts';
 import {
   type Dialect,
   type Header,
@@ -23,15 +24,16 @@ interface Table {
   readonly misfits: number;
 }
 
-/** Throws ERR_INVALID_ARGUMENT if either of two lines may be the header. */
+/** Throws ERR_INVALID_ARGUMENT if either of two lines may be the header, or if no line is. */
 export function headerByShape(lines: readonly string[], options: RecordOptions): Header {
-  const { delimiter, headerLine, quotes = true } = options;
+  const { delimiter, headerLine, fields, quotes = true } = options;
+  const isFirst = (headerLine ?? fields) !== undefined;
+  const fitsFields = ({ header }: Table): number => Number(header.cells.length === fields?.length);
   const tables = (delimiter === undefined ? DELIMITERS : [delimiter])
-    .flatMap(
-      (tried) => tableOf(lines, { delimiter: tried, quotes }, headerLine !== undefined) ?? [],
-    )
+    .flatMap((tried) => tableOf(lines, { delimiter: tried, quotes }, isFirst) ?? [])
     .sort(
       (a, b) =>
+        fitsFields(b) - fitsFields(a) ||
         a.misfits - b.misfits ||
         a.header.start - b.header.start ||
         b.header.cells.length - a.header.cells.length,
@@ -40,12 +42,13 @@ export function headerByShape(lines: readonly string[], options: RecordOptions):
   const [header, ...records] = sampleRows(lines, dialect);
   if (header === undefined) return { dialect, skipped: 0 };
   const [table = { dialect, titles: [], header, records, misfits: 0 }] = tables;
-  const rival =
-    headerLine === undefined ? rivalHeader(table, tables, options.null ?? []) : undefined;
+  if (isFirst) return { dialect: table.dialect, skipped: 0 };
+  const rival = rivalHeader(table, tables, options.null ?? []);
+  if ((rival?.start ?? Infinity) > table.header.start) checkIsHeader(table.header, table.records);
   if (rival === undefined) return { dialect: table.dialect, skipped: table.header.start };
   const [first, second] = [rival.start + 1, table.header.start + 1].sort((a, b) => a - b);
   const remedy = `use --header-line ${first} if it is the header, or --header-line ${second} to skip it`;
-  throw atLine(first, inputError(`this line may be a title; ${remedy}`));
+  throw atLine(first, inputError(`this line may be a title; ${remedy}; ${NO_HEADER_REMEDY}`));
 }
 
 /** The header is the first row that is as wide as a typical row. Returns undefined for a single column. */

@@ -76,7 +76,7 @@ export class DateReader {
     if (Number.isNaN(date.getTime())) throw inputError(EXPECTED);
     if (/[1-9]/.test(fraction.slice(3)))
       this.#note('digits below a millisecond are dropped from times');
-    if (hour === undefined && zone === undefined && this.#zone && this.#zone.name !== 'UTC')
+    if (hour === undefined && zone === undefined && this.#zone && this.#offsetOnDay(clock / DAY_MS))
       this.#note('a day without a time is stored as midnight UTC, regardless of --time-zone');
     return date;
   }

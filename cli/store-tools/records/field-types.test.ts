@@ -3,7 +3,14 @@ import { deepStrictEqual, throws } from 'node:assert';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import { checkRandom } from '../../../tango-objects/testing/support/any-store.ts';
-import { assertRejected, assertValues, type Options, typed } from '../testing/record-readers.ts';
+import {
+  assertRejected,
+  assertValues,
+  chunksOf,
+  type Options,
+  read as readAll,
+  typed,
+} from '../testing/record-readers.ts';
 import { FieldConverter } from './field-types.ts';
 import type { FieldType, Note } from './record.ts';
 
@@ -145,6 +152,33 @@ test('stores the texts of --null as null, and suggests the flag', async () => {
   await assertValues('{"id":"na","v":-9,"w":"NA"}', values, options);
   for (const type of ['number', 'bigint', 'boolean', 'date', 'json'] as const)
     assertInvalid(type, 'NA|NULL|\\N', /use --null (NA|NULL|'\\N')$/);
+});
+
+test('matches --null with a JSON number as it is written', async () => {
+  for (const text of ['-999.0', '-99.90', '1e+20', '99999999999999999999', '1e999'])
+    for (const options of [{}, typed('bigint'), typed('string')])
+      await assertValues(`{"id":1,"v":${text}}`, [{ id: 1, v: null }], {
+        ...options,
+        null: [text],
+      });
+  await assertValues('{"id":1,"v":-9.0}', [{ id: 1, v: null }], { null: ['-9'] });
+  await assertValues('{"id":1,"v":[-9.0]}', [{ id: 1, v: [-9] }], { null: ['-9.0'] });
+});
+
+test('converts a nested field', async () => {
+  const text = '{"id":1,"at":{"$date":"1970-01-01"},"a":[{"n":1.10}]}';
+  const value = { id: 1, at: { $date: '1970-01-01' }, a: [{ n: 1.1 }] };
+  await assertValues(text, [{ ...value, at: { $date: new Date(0) } }], typed('date', 'at.$date'));
+  await assertValues(text, [{ ...value, a: [{ n: '1.10' }] }], typed('string', 'a.0.n'));
+  await assertRejected(text, /; use --type 'at.\$date=date'$/, typed('date', 'at'));
+  await assertRejected(text, /no record has the field "at.x"/, typed('date', 'at.x'));
+});
+
+test('notes midnight UTC only if the time zone differs', async () => {
+  for (const [timeZone, count] of Object.entries({ utc: 0, 'Etc/UTC': 0, 'Europe/Oslo': 1 })) {
+    const { notes } = await readAll(chunksOf('id,v\n1,2026-01-31'), { ...typed('date'), timeZone });
+    deepStrictEqual(notes.length, count, timeZone);
+  }
 });
 
 test.run();

@@ -2,6 +2,7 @@
 import { show } from '../../../common/arguments.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { DateReader } from './date-text.ts';
+import { decodeEscapes } from './dump-escapes.ts';
 import { parseJson } from './json-values.ts';
 import { NumberReader } from './number-text.ts';
 import {
@@ -12,6 +13,7 @@ import {
   type RecordOptions,
   showFlag,
 } from './record.ts';
+import { pathRemedy, placeOf } from './record-fields.ts';
 
 /** What programs and people commonly write for a missing value. */
 export const NULL_LIKE =
@@ -21,12 +23,14 @@ export const NULL_LIKE =
 export class FieldConverter {
   readonly #types: readonly (readonly [string, FieldType])[];
   readonly #nulls: ReadonlySet<string>;
+  readonly #isDump: boolean;
   readonly #parsers: Record<Exclude<FieldType, 'string'>, (text: string) => unknown>;
 
   constructor(options: RecordOptions, note: Note) {
     const [numbers, dates] = [new NumberReader(options), new DateReader(options, note)];
     this.#types = [...(options.type ?? [])];
     this.#nulls = new Set(options.null);
+    this.#isDump = options.unescape === true;
     this.#parsers = {
       number: (text) => numbers.readNumber(text),
       bigint: (text) => numbers.readBigInt(text),
@@ -42,14 +46,21 @@ export class FieldConverter {
       for (const name of Object.keys(fields))
         if (typeof fields[name] !== 'object' && this.#nulls.has(String(fields[name])))
           fields[name] = null;
+    // Decode AFTER matching --null, because `\\N` is the text `\N`.
+    if (this.#isDump)
+      for (const [name, cell] of Object.entries(fields))
+        if (typeof cell === 'string') fields[name] = decodeEscapes(cell);
     for (const [name, type] of this.#types) {
-      if (!Object.hasOwn(fields, name)) continue;
+      const [holder, property = name] = placeOf(fields, name) ?? [];
+      if (holder === undefined) continue;
+      const value = holder[property];
       try {
-        fields[name] = this.#valueOf(fields[name], type);
+        holder[property] = this.#valueOf(value, type);
       } catch (error) {
         if (!(error instanceof TangoError)) throw error;
-        const text = `the field ${show(name)} cannot be read as ${type}: value=${show(fields[name])}`;
-        throw inputError(`${text}; ${nullRemedy(fields[name]) ?? error.message}`);
+        const text = `the field ${show(name)} cannot be read as ${type}: value=${show(value)}`;
+        const remedy = nullRemedy(value) ?? error.message + pathRemedy(name, value, type);
+        throw inputError(`${text}; ${remedy}`);
       }
     }
   }

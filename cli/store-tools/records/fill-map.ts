@@ -31,7 +31,7 @@ export class MapFiller {
     for (let start = 0; start < records.length; start += PENDING_MAX) {
       const [first, batch] = [this.count, records.slice(start, start + PENDING_MAX)];
       const keys = batch.map((record) => this.#register(record));
-      const changes = batch.map(({ fields }, index) => this.#map.set(keys[index], fields));
+      const changes = batch.map((record, index) => this.#map.set(keys[index], storedValue(record)));
       await Promise.all(changes).catch(async () => {
         for (const [index, result] of (await Promise.allSettled(changes)).entries())
           if (result.status === 'rejected') throw this.#atRecord(first + index, result.reason);
@@ -42,11 +42,11 @@ export class MapFiller {
   }
 
   /** Counts a record, and returns its key. */
-  #register({ line, fields }: InputRecord): unknown {
-    this.#lines.push(line);
+  #register(record: InputRecord): unknown {
+    this.#lines.push(record.line);
     try {
-      const key = this.#keys.of(fields, this.count);
-      this.#reserve?.(key, fields);
+      const key = this.#keys.of(record, this.count);
+      this.#reserve?.(key, storedValue(record));
       return key;
     } catch (error) {
       throw this.#atRecord(this.count - 1, error);
@@ -60,11 +60,15 @@ export class MapFiller {
     const original = stored.indexOf(keyIdOf(keys[repeated]));
     const [line, record] = [this.#lines[original], batch[repeated]];
     const place = line === record.line ? `in record ${original + 1}` : `on line ${line}`;
-    return this.#atRecord(first + repeated, this.#keys.repeatedError(record.fields, place));
+    return this.#atRecord(first + repeated, this.#keys.repeatedError(record, place));
   }
 
   #atRecord(index: number, error: unknown): unknown {
     const line = this.#lines[index];
     return atLine(line, error, line === this.#lines[index - 1] ? index + 1 : undefined);
   }
+}
+
+function storedValue({ fields, property }: InputRecord): unknown {
+  return property === undefined ? fields : property.value;
 }

@@ -5,7 +5,10 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { CHANGE_BYTES_MAX } from '../../../runtime/objects/values/value-limits.ts';
+import { errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { open, Tango } from '../../../tango-objects/tango.ts';
+import { importStore } from '../import-store.ts';
 import {
   assertFails,
   assertImports,
@@ -19,6 +22,7 @@ import {
   useNewPaths,
   withStore,
 } from '../testing/record-imports.ts';
+import { CHUNK_BYTES, chunksOf } from '../testing/record-readers.ts';
 import { CLI } from '../testing/run-command.ts';
 
 const test = suite('import-records');
@@ -67,6 +71,28 @@ test('makes an array key, unless a field has the whole name', async () => {
   const repeated = /line 4: .* a="x", b="1", first used on line 2; .*--key a,b,c, or omit --key/;
   await assertFails('a,b,c\nx,1,\nx,2,\nx,1,\nx,2,\n', repeated, flags);
   await assertFails('a,b\nx,\n', /line 2: the key is missing: the field "b"/, flags);
+});
+
+test('takes the key from a nested field or from the name of a property', async () => {
+  for (const [text, flags, entry] of [
+    ['{"_id":{"$oid":"a"}}', '--key _id.$oid', ['a', { _id: { $oid: 'a' } }]],
+    ['{"a":{"b":1},"c":[true]}', '--key a.b,c.0', [[1, true], { a: { b: 1 }, c: [true] }]],
+    ['{"a.b":1,"a":{"b":2}}', '--key a.b', [1, { 'a.b': 1, a: { b: 2 } }]],
+    ['{"":null}', '--entries', ['', null]],
+    ['{"7":{"id":7}}', '--entries --key id', [7, { id: 7 }]],
+    ['7\t"a"\\n\n', '--fields id --fields v --key id --unescape', ['7', { id: '7', v: '"a"\n' }]],
+  ] as const) {
+    useNewPaths();
+    assert.is((await importText(text, `--map m ${flags}`.split(' '))).err, '');
+    deepStrictEqual(await withStore(async (tango) => [...(await tango.map('m'))]), [entry]);
+  }
+  useNewPaths();
+  await assertFails('{"id":{"$oid":"a"}}', /id=an object; use --key 'id.\$oid'/);
+  const nested = ['--map', 'm', '--key', 'a.b'];
+  await assertFails('{"a":{"b":1}}\n{"a":{"b":1}}', /line 2: the key is repeated: a.b=1/, nested);
+  await assertFails('{"a":{"b":1}}\n{"a":null}', /line 2: the key "a.b" is missing/, nested);
+  const repeated = /line 2: the property "a" is repeated, first used on line 1/;
+  await assertFails('{"a":{},\n"a":{}}', repeated, ['--map', 'm', '--entries']);
 });
 
 test('writes one checkpoint for a large input, and enforces the limit of a small log', async () => {
@@ -122,6 +148,9 @@ test('rejects flags that do not fit', async () => {
     '--time-zone BST',
     '--records .a',
     '--records a --delimiter ,',
+    '--entries --fields a',
+    '--fields a,a',
+    '--fields a,,b',
   ])
     await assertFails('', new RegExp(flags.split(' ')[0]), [...FLAGS, ...flags.split(' ')], 2);
 });
@@ -139,6 +168,27 @@ test('suggests --map for a file that is not an export', async () => {
   assert.not.match((await importText('{"object":"a","class":"map"}\nx', [])).err, hint);
   await assertImports(0);
   await assertFails('id\n1', hint, []);
+});
+
+test('stops reading a file that is not an export, whatever its line ends', async () => {
+  for (const [start, filler, bytesMax] of [
+    ['\ufeff [', '{"id":1},', 2 * CHUNK_BYTES],
+    ['id\r', '1\r', 2 * CHUNK_BYTES],
+    ['', '{"id":1}\r', 2 * CHUNK_BYTES],
+    ['{\n"data":[', '{"id":1},', 2 * CHUNK_BYTES],
+    ['{"object":"list","data":[', '{"id":1},', 2 * CHANGE_BYTES_MAX],
+  ] as const) {
+    let bytes = 0;
+    const endless = async function* () {
+      yield Buffer.from(start);
+      const chunk = Buffer.from(filler.repeat(CHUNK_BYTES / filler.length));
+      for (; bytes < 4 * CHANGE_BYTES_MAX; bytes += chunk.length) yield chunk;
+    };
+    assert.match((await errorOf(() => importStore(directory, endless()))).message, '--map NAME');
+    assert.ok(bytes <= bytesMax, `read ${bytes} bytes after ${start}`);
+  }
+  const line = `{"value":"${'x'.repeat(1_000_000)}","key":1,"class":"map","object":"m"}`;
+  assert.is((await importStore(directory, chunksOf(line))).objects, 1);
 });
 
 test('can be repeated after it was killed while creating the store', async () => {

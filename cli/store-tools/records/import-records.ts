@@ -48,7 +48,8 @@ export async function importRecords(
   let next = await batches.next();
   const keys = new RecordKeys(key, next.done ? {} : next.value[0].fields);
   if (!next.done) checkKey(next.value[0], keys);
-  if (key === undefined) notes.add("without --key, the key is the record's number, from 1");
+  if (key === undefined && !options.entries)
+    notes.add("without --key, the key is the record's number, from 1");
   const fill: Fill<ImportedRecords> = async (map, reserve) => {
     const filler = new MapFiller(map, keys, reserve);
     const describe = (): string => `imported ${count(filler.count, 'record')}`;
@@ -82,10 +83,10 @@ export async function importRecords(
   });
 }
 
-function checkKey({ line, fields }: InputRecord, keys: RecordKeys): void {
+function checkKey(record: InputRecord, keys: RecordKeys): void {
   try {
-    keys.of(fields, 1);
+    keys.of(record, 1);
   } catch (error) {
-    throw atLine(line, error);
+    throw atLine(record.line, error);
   }
 }

@@ -11,9 +11,21 @@ export const HEAD_LENGTH_MAX = 256 * 1024;
 const OTHER_FILES: readonly (readonly [RegExp, string])[] = [
   [/^504b0304/, 'a workbook or a ZIP archive'],
   [/^d0cf11e0/, 'an Excel workbook'],
+  [/^(425a683.314159265359|fd377a585a00|28b52ffd|377abcaf271c)/, 'compressed, but not with gzip'],
+  [/^53514c69746520666f726d6174203300/, 'an SQLite database'],
+  [/^(5041523115|255044462d3.2e)/, 'Parquet or PDF'],
   [/^(fffe0000|0000feff|..000000|000000..)/, 'UTF-32 or binary'],
 ];
-const SIGNATURE_BYTES = 4;
+const SIGNATURE_BYTES = 16;
+/** What Node's decoders return, instead of an error, for characters that ICU's tables lack. */
+const SUBSTITUTES: Partial<Record<string, RegExp>> = {
+  'euc-kr': /[\x80-\x9f]/,
+  'euc-jp': /[\x80-\x9f]/,
+  big5: /[\x80\p{Co}]/u,
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: ICU exchanges these three characters
+  shift_jis: /[\x1a\x1c\x7f]/,
+  'windows-874': /\p{Co}/u,
+};
 
 /**
  * Yields the text without its byte-order mark. A CRLF is never split between two chunks.
@@ -27,17 +39,23 @@ export async function* decodeText(
   const decoder = new TextDecoder(encodingOf(first, encoding), { fatal: true });
   // A decoder does not report where it failed. This decoder stays one chunk behind, to find that place.
   const follower = new TextDecoder(decoder.encoding, { fatal: true });
+  const substitutes = SUBSTITUTES[decoder.encoding];
   let line = 1;
   let heldBack = '';
   const decode = (bytes: Uint8Array, stream: boolean): string => {
+    let valid: string;
     try {
-      return heldBack + decoder.decode(bytes, { stream });
+      const text = heldBack + decoder.decode(bytes, { stream });
+      const wrongAt = substitutes === undefined ? -1 : text.search(substitutes);
+      if (wrongAt < 0) return text;
+      valid = text.slice(0, wrongAt);
     } catch {
-      const text = `the text is not valid ${decoder.encoding.toUpperCase()}`;
-      const remedy = 'save the file as UTF-8, or name its encoding, as in --encoding windows-1252';
-      const before = countLineBreaks(heldBack + validPrefix(follower, bytes));
-      throw atLine(line + before, inputError(`${text}; ${remedy}`));
+      valid = heldBack + validPrefix(follower, bytes);
     }
+    const other = substitutes ? ', or has a character that Node cannot decode' : '';
+    const text = `the text is not valid ${decoder.encoding.toUpperCase()}${other}`;
+    const remedy = 'save the file as UTF-8, or name its encoding, as in --encoding windows-1252';
+    throw atLine(line + countLineBreaks(valid), inputError(`${text}; ${remedy}`));
   };
   for await (const bytes of all) {
     // Always use `stream`: without it, Node 20 decodes Windows-1252 as Latin-1, which has no euro sign.
@@ -101,7 +119,8 @@ function encodingOf(first: Uint8Array, chosen: string | undefined): string {
   if (start.startsWith('efbbbf')) return 'utf-8';
   if (start.startsWith('fffe')) return 'utf-16le';
   if (start.startsWith('feff')) return 'utf-16be';
-  if (chosen !== undefined) return chosen;
+  // GB18030 extends GBK, for which Node returns private-use characters in place of some standard characters.
+  if (chosen !== undefined) return chosen === 'gbk' ? 'gb18030' : chosen;
   // In UTF-16, one of the two bytes of an ASCII character is 0.
   if (first[0] === 0) return 'utf-16be';
   return first[1] === 0 ? 'utf-16le' : 'utf-8';

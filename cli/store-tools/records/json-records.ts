@@ -1,4 +1,4 @@
-/** Reads the records of a JSON array, which may be inside an object, or of a sequence such as JSON Lines. */
+/** Reads the records of a JSON array or object, which may be nested, or of a sequence such as JSON Lines. */
 import type { Token } from 'stream-json/core/parser.js';
 import { show } from '../../../common/arguments.ts';
 import type { TangoError } from '../../../common/tango-error.ts';
@@ -17,6 +17,7 @@ import {
   type RecordOptions,
   tooLargeError,
 } from './record.ts';
+import { isObject, placeOf } from './record-fields.ts';
 import { RecordKeys } from './record-keys.ts';
 
 /**
@@ -36,7 +37,7 @@ export async function* jsonRecords(
     const records = reader.read(chunk);
     if (records.length > 0) yield records;
   }
-  reader.end();
+  reader.end(note);
 }
 
 class JsonReader {
@@ -44,14 +45,19 @@ class JsonReader {
   readonly #tokenize = jsonTokenizer(true);
   readonly #builder: ValueBuilder;
   readonly #converter: FieldConverter;
-  /** Sees the tokens around the array of `--records`. Without the flag, it sees the first object. */
+  /** Sees the tokens around the records of `--records` or `--entries`. Otherwise, it sees the first object. */
   readonly #wrapper: JsonWrapper;
   /** The fields of `--type` that no record has had so far. */
   readonly #unseen: Set<string>;
   #firstNames: readonly string[] = [];
   readonly #completed: InputRecord[] = [];
   #count = 0;
-  #isInArray = false;
+  /** Whether an array of records, or the object of `--entries`, is open. */
+  #isInContainer = false;
+  /** Whether the input is so far a single object, and no flag says how to read it. */
+  #isSingleObject = false;
+  /** With `--entries`, the name of the current property. */
+  #name: string | undefined;
   #line = 1;
   /** The lines on which the current record and the previous record start. */
   #startLine = 0;
@@ -61,7 +67,7 @@ class JsonReader {
 
   constructor(options: RecordOptions, note: Note) {
     this.#converter = new FieldConverter(options, note);
-    this.#wrapper = new JsonWrapper(options.records);
+    this.#wrapper = new JsonWrapper(options);
     this.#options = options;
     this.#builder = new ValueBuilder(options);
     this.#unseen = new Set(options.type?.keys());
@@ -77,9 +83,10 @@ class JsonReader {
   }
 
   /** Throws if the input is incomplete, or if `--type` names a field that does not exist. */
-  end(): void {
-    if (!this.#builder.done || this.#isInArray || this.#wrapper.isOpen) {
-      const outer = this.#isInArray ? 'the array' : 'the object around the records';
+  end(note: Note): void {
+    if (!this.#builder.done || this.#isInContainer || this.#wrapper.isOpen) {
+      const isArray = this.#isInContainer && !this.#options.entries;
+      const outer = isArray ? 'the array' : 'the object around the records';
       const open = this.#builder.done ? outer : 'this record';
       throw this.#located(
         inputError(`the input ends inside ${open}; it is truncated or malformed`),
@@ -87,9 +94,11 @@ class JsonReader {
     }
     this.#readPiece(undefined);
     if (this.#mayBeWrapper) {
-      const text = 'the input is a single object that holds arrays of objects';
+      const text = 'the input is a single object that seems to contain the records';
       throw inputError(`${text}; ${this.#wrapper.remedy}, or --key to import it as one record`);
     }
+    if (this.#isSingleObject)
+      note('the single object becomes one record; for an entry per property, use --entries');
     const [name] = this.#unseen;
     if (name === undefined || this.#count === 0) return;
     const fields = `in the first record, ${listFields(name, this.#firstNames)}`;
@@ -98,34 +107,36 @@ class JsonReader {
 
   /** Whether the only object so far seems to hold the records. A second object disproves it. */
   get #mayBeWrapper(): boolean {
-    const { key, records } = this.#options;
-    return (
-      this.#count === 1 && (key ?? records) === undefined && this.#wrapper.remedy !== undefined
-    );
+    return this.#isSingleObject && this.#wrapper.remedy !== undefined;
   }
 
   get #isOutsideRecords(): boolean {
-    return this.#options.records !== undefined && !this.#isInArray;
+    return this.#wrapper.hasPath && !this.#isInContainer;
   }
 
   /** The remedy for a first record that is really the object around the records. */
   get #wrapperRemedy(): string | undefined {
-    const remedy = this.#count === 0 && !this.#options.records ? this.#wrapper.remedy : undefined;
+    const remedy = this.#count === 0 && !this.#wrapper.hasPath ? this.#wrapper.remedy : undefined;
     return remedy && `if this object holds the records, ${remedy}`;
   }
 
-  get #sizeRemedy(): string {
-    return this.#isOutsideRecords
-      ? 'the limit also applies to a string outside the array'
-      : 'check for a missing quote or bracket';
+  #tooLargeError(): TangoError {
+    if (this.#isOutsideRecords)
+      return tooLargeError('the limit also applies to a string outside the records');
+    const remedy = 'check for a missing quote or bracket';
+    if (this.#count > 0 || this.#isInContainer || this.#builder.done) return tooLargeError(remedy);
+    // The builder attaches an inner object only when the object ends.
+    while (!this.#builder.done) this.#builder.endObject();
+    this.#wrapper.findMap(this.#builder.current as Fields);
+    const other = `${remedy}, or use --entries if each property is a record`;
+    return tooLargeError(this.#wrapperRemedy ?? other);
   }
 
   #readPiece(piece: string | undefined): void {
     try {
       const bytes = Buffer.byteLength(piece ?? '');
       this.#bytes += bytes;
-      if (this.#bytes > RECORD_BYTES_MAX)
-        throw tooLargeError(this.#wrapperRemedy ?? this.#sizeRemedy);
+      if (this.#bytes > RECORD_BYTES_MAX) throw this.#tooLargeError();
       for (const token of this.#tokensOf(piece)) this.#readToken(token, bytes);
     } catch (error) {
       throw this.#located(error);
@@ -136,7 +147,7 @@ class JsonReader {
     // Concatenated files may each start with a byte-order mark.
     if (piece === '\ufeff' && this.#builder.done && !this.#wrapper.isOpen) return [];
     // The parser would report a word such as `total` only several lines later.
-    const isBetweenRecords = this.#builder.done && this.#options.records === undefined;
+    const isBetweenRecords = this.#builder.done && !this.#wrapper.hasPath;
     if (isBetweenRecords && piece !== undefined && /^[\s,[\]]*[^\s,[\]{]/.test(piece))
       throw inputError(`${OBJECTS_ONLY}: found ${show(piece.trim())}`);
     try {
@@ -152,32 +163,47 @@ class JsonReader {
 
   #readToken(token: Token, pieceBytes: number): void {
     if (this.#isOutsideRecords) {
-      this.#isInArray = this.#wrapper.consume(token);
+      this.#isInContainer = this.#wrapper.consume(token);
       this.#bytes = 0;
       return;
     }
     const builder = this.#builder;
     if (builder.done) {
-      if (token.name === (this.#isInArray ? 'endArray' : 'startArray')) {
-        this.#isInArray = !this.#isInArray;
-        return;
-      }
-      if (token.name !== 'startObject') throw inputError(OBJECTS_ONLY);
+      if (!this.#startsRecord(token)) return;
       this.#startLine = this.#line;
       this.#bytes = pieceBytes;
     }
-    if (this.#count === 0 && !this.#isInArray) this.#wrapper.consume(token);
-    if (builder.consume(token).done) this.#complete(builder.current as Fields);
+    if (this.#count === 0 && !this.#isInContainer) this.#wrapper.consume(token);
+    if (builder.consume(token).done) this.#complete(builder.current);
   }
 
-  #complete(fields: Fields): void {
+  /** Consumes a token between two records, unless it is the first token of a record. */
+  #startsRecord(token: Token): boolean {
+    const { entries } = this.#options;
+    const bracket = this.#isInContainer ? 'endArray' : 'startArray';
+    if (token.name === (entries ? 'endObject' : bracket))
+      this.#isInContainer = !this.#isInContainer;
+    else if (token.name === 'keyValue') this.#name = token.value;
+    else if (entries || token.name === 'startObject') return true;
+    else throw inputError(OBJECTS_ONLY);
+    return false;
+  }
+
+  #complete(value: unknown): void {
+    const [line, name, fields] = [this.#startLine, this.#name, isObject(value) ? value : {}];
+    this.#isSingleObject =
+      this.#count === 0 && !this.#isInContainer && this.#options.key === undefined;
     if (this.#count === 0) {
       this.#checkFirstRecord(fields);
       this.#firstNames = Object.keys(fields);
     }
-    for (const name of this.#unseen) if (Object.hasOwn(fields, name)) this.#unseen.delete(name);
+    for (const typed of this.#unseen) if (placeOf(fields, typed)) this.#unseen.delete(typed);
     this.#converter.convert(fields);
-    this.#completed.push({ line: this.#startLine, fields });
+    this.#completed.push({
+      line,
+      fields,
+      ...(name !== undefined && { property: { name, value } }),
+    });
     this.#count++;
     this.#previousLine = this.#startLine;
     this.#startLine = 0;
@@ -187,9 +213,11 @@ class JsonReader {
   /** Throws a more specific error than a missing key if the input is not a list of records at all. */
   #checkFirstRecord(fields: Fields): void {
     const { key } = this.#options;
-    if (this.#isInArray || (key !== undefined && new RecordKeys(key, fields).areIn(fields))) return;
+    if (this.#isInContainer || (key !== undefined && new RecordKeys(key, fields).areIn(fields)))
+      return;
     if (typeof fields.tangolog === 'number')
       throw inputError('the input is an export of a store; import it without --map and --key');
+    this.#wrapper.findMap(fields);
     if (key === undefined || this.#wrapperRemedy === undefined) return;
     const text = `the record has no key ${show(key)}: ${listFields(key, Object.keys(fields))}`;
     throw inputError(`${text}; ${this.#wrapperRemedy}`);

@@ -4,6 +4,7 @@ import { Assembler } from 'stream-json/core/assembler.js';
 import { jsonParser, type Token } from 'stream-json/core/parser.js';
 import { show } from '../../../common/arguments.ts';
 import { isLosslessNumber } from '../../../tango-objects/export/json-lines.ts';
+import { pathOf } from '../../../tango-objects/indexes/field-paths.ts';
 import { inputError, type RecordOptions } from './record.ts';
 
 /** Returns the tokens that `text` completes. A call without text ends the input. */
@@ -34,9 +35,11 @@ export function jsonTokenizer(isSequence: boolean): Tokenize {
 export class ValueBuilder extends Assembler {
   readonly #bigIntegers: RecordOptions['bigIntegers'];
   readonly #types: RecordOptions['type'];
+  readonly #nulls: RecordOptions['null'];
 
-  constructor({ bigIntegers, type }: Pick<RecordOptions, 'bigIntegers' | 'type'>) {
+  constructor({ bigIntegers, type, null: nulls }: RecordOptions) {
     super();
+    this.#nulls = nulls;
     this.#types = type;
     this.#bigIntegers = bigIntegers;
   }
@@ -52,9 +55,16 @@ export class ValueBuilder extends Assembler {
     this.stringValue(this.#numberOf(text) as string);
   }
 
-  #numberOf(text: string): number | bigint | string {
+  get #numberPath(): string {
+    const last = this.key ?? (this.current as unknown[] | null)?.length;
+    return this.depth > 1 ? pathOf([...this.path, last].map(String)) : '';
+  }
+
+  #numberOf(text: string): number | bigint | string | null {
+    const isField = this.depth === 1 && this.key !== null;
+    if (isField && this.#nulls?.includes(text)) return null;
     // These types are converted from the digits as they are written.
-    const type = this.depth === 1 && this.#types?.get(this.key as string);
+    const type = this.#types?.get(isField ? (this.key as string) : this.#numberPath);
     // As text, the point could be taken for a thousands separator.
     if (type === 'bigint' && !isInteger(text))
       throw inputError(

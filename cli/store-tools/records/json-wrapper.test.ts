@@ -1,12 +1,29 @@
-/** Tests `--records`, and the messages for JSON that needs it. */
+/** Tests `--records` and `--entries`, and the messages for JSON that needs them. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { errorOf } from '../../../shared-memory/testing/fixtures.ts';
-import { assertRejected, assertValues, chunksOf, read, typed } from '../testing/record-readers.ts';
+import {
+  assertRejected,
+  assertValues,
+  chunksOf,
+  type Options,
+  read,
+  typed,
+} from '../testing/record-readers.ts';
+import { readRecords } from './read-records.ts';
 import { RECORD_BYTES_MAX } from './record.ts';
 
 const ITEMS = { records: ['data', 'items'] };
 const NO_KEY = { key: undefined };
+const ENTRIES = { ...NO_KEY, entries: true };
+
+const usersOf = (count: number, text = '') =>
+  Object.fromEntries(Array.from({ length: count }, (_, id) => [`u${id}`, { id, text }]));
+
+async function entriesOf(text: string, size?: number, options?: Options): Promise<unknown[]> {
+  const { records } = await read(chunksOf(text, size), { ...ENTRIES, ...options });
+  return records.map(({ property }) => [property?.name, property?.value]);
+}
 
 const test = suite('json-wrapper');
 
@@ -57,6 +74,81 @@ test('applies the size limit to each record, not to the object around it', async
   const text = JSON.stringify({ other: items, data: { items } });
   assert.equal((await read(chunksOf(text), ITEMS)).values, items);
   assert.match((await errorOf(() => read(chunksOf(text), NO_KEY))).message, 'use --records other');
+});
+
+test('reads each property as an entry, whatever its name and value', async () => {
+  const text = '{"ann":{"a":{"b":1}},\n"":[{"c":2}],"__proto__":"}{","7":1.5,"n":null,"t":true}';
+  const entries = Object.entries(JSON.parse(text.replace('"7"', '"x"')));
+  entries[3][0] = '7';
+  for (const size of [1, undefined]) {
+    assert.equal(await entriesOf(`${text}\n{}\n${text}`, size), [...entries, ...entries]);
+    assert.equal(
+      await entriesOf(`{"v":1,"a":${text},"z":{"b":{}}}`, size, { records: ['a'] }),
+      entries,
+    );
+  }
+  const options = { ...typed('string'), null: ['-1.0'] };
+  assert.equal(await entriesOf('{"a":{"v":1.10,"w":-1.0},"b":[-1.0]}', 1, options), [
+    ['a', { v: '1.10', w: null }],
+    ['b', [-1]],
+  ]);
+});
+
+test('rejects --entries for other input', async () => {
+  await assertRejected('[{"a":1}]', /--entries needs a JSON object/, ENTRIES);
+  await assertRejected('a,b\n1,2', /--entries applies only to JSON/, ENTRIES);
+  await assertRejected('{"a":{},\n"b":{}', /^line 2.*ends inside the object/, ENTRIES);
+  await assertRejected('{"a":{}}', /no object at --records b/, { ...ENTRIES, records: ['b'] });
+  await assertRejected('{"a":{"b":{}}}', /no array at .*add --entries/, { records: ['a'] });
+});
+
+test('suggests --entries for an object that maps ids to records', async () => {
+  const withOrders = { a: { orders: [{}] }, b: { orders: [{}] }, c: { orders: [] } };
+  for (const [value, flags] of [
+    [usersOf(3), '--entries'],
+    [withOrders, '--entries'],
+    [{ $schema: 'x', ...usersOf(20) }, '--entries'],
+    [{ users: usersOf(3) }, '--records users --entries'],
+    [{ version: 1, data: { users: usersOf(20) } }, '--records data.users --entries'],
+  ] as const) {
+    const text = JSON.stringify(value);
+    await assertRejected(text, new RegExp(`; use ${flags}, or --key`), NO_KEY);
+    await assertRejected(text, new RegExp(`no key "id".*use ${flags}$`));
+    await assertValues(`${text}\n${text}`, [value, value], NO_KEY);
+  }
+});
+
+test('imports any other single object as one record, with a note', async () => {
+  for (const value of [
+    { billing: { city: 'Oslo' }, shipping: { city: 'Rome' } },
+    { server: { port: 1 }, db: { url: 'x' }, log: { level: 2 } },
+    { id: 1, names: usersOf(19) },
+  ]) {
+    const { values, notes } = await read(chunksOf(JSON.stringify(value)), NO_KEY);
+    assert.equal(values, [value]);
+    assert.match(notes.join(), '--entries');
+  }
+  assert.equal((await read(chunksOf('{"a":1}\n{"a":2}'), NO_KEY)).notes, []);
+});
+
+test('streams the entries of an object above the size limit', async () => {
+  const text = JSON.stringify({ users: usersOf(260, 'x'.repeat(RECORD_BYTES_MAX / 256)) });
+  const { message } = await errorOf(() => read(chunksOf(text), NO_KEY));
+  assert.match(message, /use --records users --entries$/);
+  let bytes = 0;
+  const source = async function* () {
+    for await (const chunk of chunksOf(text)) {
+      bytes += chunk.length;
+      yield chunk;
+    }
+  };
+  let count = 0;
+  const options = { entries: true, records: ['users'] };
+  for await (const batch of readRecords({ source: source() }, options, () => {})) {
+    count += batch.length;
+    assert.ok(bytes < (count + 4) * (RECORD_BYTES_MAX / 256), `read ${bytes} bytes`);
+  }
+  assert.is(count, 260);
 });
 
 test.run();

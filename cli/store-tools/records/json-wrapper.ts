@@ -1,22 +1,32 @@
-/** Follows the tokens of the JSON around the records, as in `{"data":{"items":[…]}}`. It stores no values. */
+/** Follows the tokens of the JSON around the records, as in `{"data":{"items":[…]}}`. */
 import type { Token } from 'stream-json/core/parser.js';
 import { pathOf } from '../../../tango-objects/indexes/field-paths.ts';
-import { inputError, showFlag } from './record.ts';
+import { type Fields, inputError, type RecordOptions, showFlag } from './record.ts';
+import { isObject } from './record-fields.ts';
 
 /** The most paths that a message lists. */
 const LISTED_PATHS_MAX = 20;
+/** The fewest objects that are taken for the values of a map, if they share a field, and in any case. */
+const [SIMILAR_VALUES_MIN, VALUES_MIN] = [3, 20];
+const MAP_DEPTH_MAX = 4;
 
 export class JsonWrapper {
+  /** The path of the records, which every top-level value must have. */
   readonly #wanted: readonly string[] | undefined;
+  /** Whether a flag says where the records are. */
+  readonly hasPath: boolean;
+  readonly #wantsObject: boolean;
   /** The property name in each open object, and the index in each open array. */
   readonly #path: (string | number)[] = [];
-  /** The paths of the arrays that contain an object, unless they are inside another array. */
-  readonly #arrays = new Set<string>();
+  /** The flags for each array or map of objects seen so far, unless it is inside an array. */
+  #flags = new Set<string>();
   #isFound = false;
+  #hasObjectAtPath = false;
 
-  /** @param wanted The names of the path in `--records`, which every top-level value must have. */
-  constructor(wanted: readonly string[] | undefined) {
-    this.#wanted = wanted;
+  constructor({ records, entries = false }: RecordOptions) {
+    this.#wanted = records ?? (entries ? [] : undefined);
+    this.hasPath = this.#wanted !== undefined;
+    this.#wantsObject = entries;
   }
 
   /** Whether a top-level value has started but not ended. */
@@ -24,13 +34,27 @@ export class JsonWrapper {
     return this.#path.length > 0;
   }
 
-  /** Names the flags for the arrays of objects seen so far. Undefined if there are none. */
+  /** Names the flags that would import the objects seen so far. Undefined if there are none. */
   get remedy(): string | undefined {
-    const flags = Array.from(this.#arrays, (path) => showFlag('--records', path));
-    return flags.length === 0 ? undefined : `use ${flags.join(' or ')}`;
+    return this.#flags.size === 0 ? undefined : `use ${[...this.#flags].join(' or ')}`;
   }
 
-  /** Returns true if the token starts the wanted array. The caller consumes the rest of that array. */
+  /** Extends the remedy if the top-level object maps ids to records, or contains an object that does. */
+  findMap(value: Fields, path: readonly string[] = [], isInRecord = false): void {
+    const names = Object.keys(value).filter((name) => isObject(value[name]));
+    const objects = names.map((name) => value[name] as Fields);
+    const isRecord = isInRecord || names.length < Object.keys(value).length;
+    const isShared = (field: string): boolean => objects.every((one) => Object.hasOwn(one, field));
+    const areSimilar = !isRecord && Object.keys(objects[0] ?? {}).some(isShared);
+    if (objects.length >= (areSimilar ? SIMILAR_VALUES_MIN : VALUES_MIN)) {
+      // The arrays that were seen belong to the records.
+      if (path.length === 0) this.#flags = new Set(['--entries']);
+      else this.#addFlag(path, ' --entries');
+    } else if (path.length < MAP_DEPTH_MAX)
+      for (const [i, one] of objects.entries()) this.findMap(one, [...path, names[i]], isRecord);
+  }
+
+  /** Returns true if the token starts the wanted array or object. The caller consumes the rest of it. */
   consume(token: Token): boolean {
     const path = this.#path;
     if (token.name === 'keyValue') path[path.length - 1] = token.value;
@@ -38,10 +62,11 @@ export class JsonWrapper {
     else if (this.#startValue(token)) return true;
     if (this.isOpen || this.#wanted === undefined) return false;
     if (!this.#isFound) {
-      const text = `the JSON has no array at ${showFlag('--records', pathOf(this.#wanted))}`;
-      throw inputError(
-        `${text}; ${this.remedy ?? 'if the input is a list of records, omit the flag'}`,
-      );
+      const kind = this.#wantsObject ? 'object' : 'array';
+      const text = `the JSON has no ${kind} at ${showFlag('--records', pathOf(this.#wanted))}`;
+      const hint = this.#hasObjectAtPath ? ' (for an entry per property, add --entries)' : '';
+      const remedy = this.remedy ?? 'if the input is a list of records, omit the flag';
+      throw inputError(`${text}${hint}; ${remedy}`);
     }
     this.#isFound = false;
     return false;
@@ -54,8 +79,13 @@ export class JsonWrapper {
     if (typeof last === 'number' && name === 'startObject') this.#addArray();
     if (path.length === wanted?.length && wanted.every((step, i) => step === String(path[i]))) {
       if (this.#isFound) throw inputError(`the path ${pathOf(wanted)} occurs twice`);
-      this.#isFound = name === 'startArray';
-      if (this.#isFound) return true;
+      this.#hasObjectAtPath = name === 'startObject';
+      if (this.#wantsObject && !this.#hasObjectAtPath)
+        throw inputError('--entries needs a JSON object; for an array, omit the flag');
+      if (this.#wantsObject || name === 'startArray') {
+        this.#isFound = this.isOpen;
+        return true;
+      }
     }
     if (name === 'startObject') path.push('');
     else if (name === 'startArray') path.push(-1);
@@ -64,11 +94,12 @@ export class JsonWrapper {
 
   #addArray(): void {
     const firstIndex = this.#path.findIndex((step) => typeof step === 'number');
-    if (
-      firstIndex > 0 &&
-      firstIndex === this.#path.length - 1 &&
-      this.#arrays.size < LISTED_PATHS_MAX
-    )
-      this.#arrays.add(pathOf(this.#path.slice(0, -1) as string[]));
+    if (firstIndex > 0 && firstIndex === this.#path.length - 1)
+      this.#addFlag(this.#path.slice(0, -1) as string[]);
+  }
+
+  #addFlag(path: readonly string[], suffix = ''): void {
+    if (this.#flags.size < LISTED_PATHS_MAX)
+      this.#flags.add(showFlag('--records', pathOf(path)) + suffix);
   }
 }

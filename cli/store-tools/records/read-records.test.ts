@@ -75,6 +75,9 @@ for (const [name, [input, options]] of Object.entries(SAVED))
 const REJECTED: Record<string, readonly [Input, RegExp, Options?]> = {
   'an empty input': [' \n', /is empty/],
   'a workbook': ['PK\x03\x04', /workbook/],
+  bzip2: ['BZh91AY&SY', /compressed, but not with gzip/],
+  xz: [Buffer.from('fd377a585a000004', 'hex'), /compressed, but not with gzip/],
+  'a database': ['SQLite format 3\0\x10\0', /an SQLite database/],
   'UTF-32': [Buffer.from('fffe000069000000', 'hex'), /UTF-32/],
   'a truncated character': [Buffer.from('id\nä').subarray(0, -1), /^line 2: .*not valid UTF-8/],
   'a truncated gzip stream': [gzipSync(CSV).subarray(0, -4), /truncated: [^;]*$/],
@@ -129,6 +132,45 @@ const REJECTED: Record<string, readonly [Input, RegExp, Options?]> = {
 };
 for (const [name, [input, message, options]] of Object.entries(REJECTED))
   test(`rejects ${name}`, () => assertRejected(input, message, options));
+
+test('rejects HTML and XML, but not a table with angle brackets', async () => {
+  const NO_KEY = { key: undefined };
+  for (const text of [
+    '\n<!doctype html>\n<title>Sign in',
+    '<html lang="en">\nx',
+    '<?xml version="1.0"?>\n<a/>',
+    '<h1>Not Found</h1>',
+    '<!-- note -->\r\n\t<users>\n<user>Ann</user>\n</users>',
+    '<Error><Code>AccessDenied</Code></Error>',
+  ])
+    for (const options of [{}, NO_KEY, { fields: ['id'] }])
+      await assertRejected(text, /HTML or XML/, options);
+  for (const text of ['<DATE>,<OPEN>\na,b', '<A>\t<B>\na\t<i>b</i>', '<b>A</b>,B\na,b', '<a>\n<b>'])
+    assert.is((await read(chunksOf(text), NO_KEY)).values.length, 1, text);
+  await assertValues('<html>\na', [{ '<html>': 'a' }], { ...NO_KEY, headerLine: 1 });
+});
+
+test('stores the characters of a legacy encoding, or rejects the file', async () => {
+  const fileOf = (hex: string) => Buffer.concat([Buffer.from('id\na\n'), Buffer.from(hex, 'hex')]);
+  for (const [encoding, hex, id] of [
+    ['euc-kr', 'bcadbfef', '서울'],
+    ['big5', 'adbbb4e4', '香港'],
+    ['gbk', 'd6d0a2e3', '中€'],
+  ])
+    await assertValues(fileOf(hex), [{ id: 'a' }, { id }], { encoding });
+  // A later version of Node may decode these characters. The last two are invalid.
+  for (const [encoding, hex, id] of [
+    ['euc-kr', '8c63', '똠'],
+    ['big5', '9def', '嘅'],
+    ['shift_jis', '7f', '\x7f'],
+    ['euc-jp', '8140'],
+    ['windows-874', 'db'],
+  ]) {
+    const result = await read(chunksOf(fileOf(hex)), { encoding }).catch((error: Error) => error);
+    if (result instanceof Error) assert.match(result.message, /^line 3: .*save the file as UTF-8/);
+    else assert.is(result.values[1].id, id);
+  }
+});
 
 test('notes what it has skipped, renamed or left unchanged', async () => {
   const { values, notes } = await read(chunksOf('Title\n,ID\n0, a\n'));

@@ -5,6 +5,9 @@ import { decodeText, peekText } from './input-text.ts';
 import { jsonRecords } from './json-records.ts';
 import { inputError, type Note, type RecordBatches, type RecordOptions } from './record.ts';
 
+/** A declaration, or a tag followed by another. A header such as `<DATE>,<OPEN>` does not match. */
+const MARKUP = /^\s*<(?:!doctype\s|\?xml\s|html[\s>]|h1>|(?=.*<\/)[^<>]+> *(?:[\r\n]\s*)?<)/is;
+
 export interface RecordInput {
   readonly source: AsyncIterable<Uint8Array>;
   /** The file's name, or undefined for standard input. */
@@ -18,16 +21,20 @@ export async function* readRecords(
   note: Note,
 ): RecordBatches {
   const chunks = decodeText(unzipped(source), options.encoding);
-  const { head, all } = await peekText(chunks, (text) => text.trim().length > 1);
+  const { head, all } = await peekText(chunks, (text) => /^\s*[^\s<]\s*\S/.test(text));
   if (head.trim() === '') throw inputError('the input is empty');
-  if (isJson(head, file, options)) yield* jsonRecords(all, options, note);
-  else if (options.records === undefined) yield* csvRecords(all, options, note);
-  else throw inputError('--records applies only to JSON, but the input is not a JSON object');
+  const isCsv = (options.delimiter ?? options.headerLine) !== undefined;
+  if (!isCsv && MARKUP.test(head))
+    throw inputError('the input is HTML or XML, perhaps an error page; for CSV, use --header-line');
+  const jsonFlag = options.records ? '--records' : options.entries && '--entries';
+  if (!isCsv && isJson(head, file, options)) yield* jsonRecords(all, options, note);
+  else if (!jsonFlag) yield* csvRecords(all, options, note);
+  else throw inputError(`${jsonFlag} applies only to JSON, but the input is not a JSON object`);
 }
 
 /** The name decides only if the first characters are ambiguous, as in a header such as `[id],[name]`. */
 function isJson(head: string, file: string, options: RecordOptions): boolean {
-  if (options.delimiter !== undefined || options.headerLine !== undefined) return false;
+  if (options.fields !== undefined || options.unescape) return false;
   if (/^\s*(?:\{\s*"|\[\s*\{)/.test(head)) return true;
   if (/\.(?:jsonl?|ndjson)(?:\.gz)?$/i.test(file)) return true;
   return /^\s*[[{]/.test(head) && !/\.[ct]sv(?:\.gz)?$/i.test(file);

@@ -5,6 +5,8 @@ import { integerOption, UsageError, wordOption } from '../../../common/text/opti
 import { namesOf } from '../../../tango-objects/indexes/field-paths.ts';
 import { FIELD_TYPES, type FieldType, type RecordOptions } from './record.ts';
 
+const CSV_FLAGS = ['delimiter', 'headerLine', 'fields', 'unescape'];
+
 export interface RecordFlags extends RecordOptions {
   readonly map: string;
 }
@@ -27,6 +29,9 @@ export function recordOptions(): Option[] {
       '--records <path>',
       'the array of records in a JSON object, such as data.items',
       pathOption,
+    ).conflicts(CSV_FLAGS),
+    new Option('--entries', 'import each property of a JSON object, keyed by its name').conflicts(
+      CSV_FLAGS,
     ),
     option(
       '--type <field=type>',
@@ -61,6 +66,8 @@ export function recordOptions(): Option[] {
       'line of the CSV header (default: detected)',
       integerOption('--header-line', { min: 1, max: 1_000_000 }),
     ),
+    option('--fields <names>', 'name the columns of CSV without a header: id,name', fieldsOf),
+    new Option('--unescape', 'decode the backslashes of a text dump').implies({ quotes: false }),
     new Option('--trim', 'remove the spaces around each CSV cell'),
     new Option('--no-quotes', 'treat quotes in CSV or TSV as ordinary characters'),
   ];
@@ -76,8 +83,6 @@ export function recordFlagsOf(command: Command): RecordFlags | undefined {
     if (given === undefined) return undefined;
     throw new UsageError(`${given.long} needs --map, the name of the new map`);
   }
-  if (others.records !== undefined && (others.delimiter ?? others.headerLine) !== undefined)
-    throw new UsageError('--records applies only to JSON, not with --delimiter or --header-line');
   if (partial) throw new UsageError('--partial applies only to an export, not with --map');
   return { ...others, map };
 }
@@ -102,6 +107,12 @@ function addType(text: string, types = new Map<string, FieldType>()): Map<string
   }
   if (types.has(field)) throw new UsageError(`--type names a field twice: field=${field}`);
   return types.set(field, type);
+}
+
+function fieldsOf(text: string, previous: readonly string[] = []): readonly string[] {
+  const names = [...previous, ...text.split(',').map((name) => name.trim())];
+  if (!names.includes('') && new Set(names).size === names.length) return names;
+  throw new UsageError(`--fields must give each column a different name: --fields=${text}`);
 }
 
 function addNull(text: string, texts: readonly string[] = []): readonly string[] {

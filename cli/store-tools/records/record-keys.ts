@@ -1,7 +1,15 @@
-/** Derives the key of a record from `--key`: one field, an array of fields, or the record's number. */
+/** Derives the key of a record from `--key`: one field, an array of fields, or the record's name or number. */
 import { show } from '../../../common/arguments.ts';
 import { firstRow } from './csv-rows.ts';
-import { type Fields, inputError, listFields, showFlag, withTotalsRemedy } from './record.ts';
+import {
+  type Fields,
+  type InputRecord,
+  inputError,
+  listFields,
+  showFlag,
+  withTotalsRemedy,
+} from './record.ts';
+import { pathRemedy, placeOf } from './record-fields.ts';
 
 const OMIT_KEY = 'omit --key to number the records';
 
@@ -12,35 +20,35 @@ export function splitKey(key: string): string[] {
 }
 
 export class RecordKeys {
-  /** Empty if the records are numbered. */
+  /** Empty without `--key`. */
   readonly #names: readonly string[];
 
   /** @param first The first record, which decides whether `key` names one field or several. */
   constructor(key: string | undefined, first: Fields) {
     if (key === undefined) this.#names = [];
-    else this.#names = Object.hasOwn(first, key) ? [key] : splitKey(key);
+    else this.#names = placeOf(first, key) ? [key] : splitKey(key);
     if (new Set(this.#names).size < this.#names.length)
       throw inputError(`--key names a field twice: --key=${key}`);
   }
 
   areIn(fields: Fields): boolean {
-    return this.#names.every((name) => Object.hasOwn(fields, name));
+    return this.#names.every((name) => placeOf(fields, name));
   }
 
   /** Throws ERR_INVALID_ARGUMENT if a field of the key is missing, empty or of another type. */
-  of(fields: Fields, number: number): unknown {
+  of({ fields, property }: InputRecord, number: number): unknown {
     const names = this.#names;
-    if (names.length === 0) return number;
+    if (names.length === 0) return property?.name ?? number;
     if (names.length === 1) return keyField(fields, names[0]);
-    return names.map((name) =>
-      typeof fields[name] === 'boolean' ? fields[name] : keyField(fields, name),
-    );
+    return names.map((name) => keyField(fields, name, true));
   }
 
   /** @param first Where the key was first used, such as `on line 9`. */
-  repeatedError(fields: Fields, first: string): Error {
+  repeatedError({ fields, property }: InputRecord, first: string): Error {
+    if (this.#names.length === 0)
+      return inputError(`the property ${show(property?.name)} is repeated, first used ${first}`);
     const values = this.#names.map((name) => {
-      const value = fields[name];
+      const value = keyField(fields, name, true);
       return `${name}=${value instanceof Date ? value.toISOString() : show(value)}`;
     });
     const other = Object.keys(fields).find((name) => !this.#names.includes(name)) ?? 'FIELD';
@@ -52,10 +60,11 @@ export class RecordKeys {
   }
 }
 
-function keyField(fields: Fields, name: string): unknown {
-  if (!Object.hasOwn(fields, name))
+function keyField(fields: Fields, name: string, mayBeBoolean = false): unknown {
+  const place = placeOf(fields, name);
+  if (place === undefined)
     throw inputError(`the key ${show(name)} is missing: ${listFields(name, Object.keys(fields))}`);
-  const key = fields[name];
+  const key = place[0][place[1]];
   if (key === null || (typeof key === 'string' && key.trim() === '')) {
     const text = `the key is missing: the field ${show(name)} is empty${key === null ? ' or null' : ''}`;
     throw withTotalsRemedy(
@@ -64,6 +73,7 @@ function keyField(fields: Fields, name: string): unknown {
     );
   }
   if (typeof key === 'string' || typeof key === 'number' || typeof key === 'bigint') return key;
-  if (key instanceof Date) return key;
-  throw inputError(`the key must be a string, a number, a bigint or a date: ${name}=${show(key)}`);
+  if (key instanceof Date || (mayBeBoolean && typeof key === 'boolean')) return key;
+  const text = `the key must be a string, a number, a bigint or a date: ${name}=${show(key)}`;
+  throw inputError(text + pathRemedy(name, key));
 }

@@ -18,6 +18,8 @@ export interface InputRecord {
   /** The line on which the record starts, counted from 1. */
   readonly line: number;
   readonly fields: Fields;
+  /** With `--entries`, the property that holds the record. Only a value that is an object has fields. */
+  readonly property?: { readonly name: string; readonly value: unknown };
 }
 
 /** Readers yield the records of a whole chunk, because a promise per record costs as much as parsing it. */
@@ -28,6 +30,7 @@ export interface RecordOptions {
   readonly key?: string | undefined;
   /** The names of the path. */
   readonly records?: readonly string[] | undefined;
+  readonly entries?: boolean | undefined;
   readonly null?: readonly string[] | undefined;
   readonly dateOrder?: 'dmy' | 'mdy' | undefined;
   readonly timeZone?: string | undefined;
@@ -35,6 +38,8 @@ export interface RecordOptions {
   readonly encoding?: string | undefined;
   readonly delimiter?: string | undefined;
   readonly headerLine?: number | undefined;
+  readonly fields?: readonly string[] | undefined;
+  readonly unescape?: boolean | undefined;
   readonly quotes?: boolean | undefined;
   readonly trim?: boolean | undefined;
   readonly decimal?: '.' | ',' | undefined;
