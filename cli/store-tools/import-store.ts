@@ -198,11 +198,11 @@ async function* readLines(
  * Returns true if the line may be part of an export, and false if that is not known yet.
  */
 function checkFirstLine(start: Buffer): boolean {
-  const text = start.toString('utf8', 0, 256).trim();
-  const isObject = text === '' || text.startsWith('{');
-  if (isObject && start.includes('"object"') && start.includes('"class"')) return true;
-  if (isObject && start.length <= CHANGE_BYTES_MAX) return false;
-  throw new LineError(`a line must be a JSON object with "object" and "class": ${show(text)}`);
+  const text = start.toString('utf8', 0, 4096).trim();
+  // This skips strings and numbers, but not a nested object or array.
+  if (/^\{(?:[^[{"]|"(?:[^"\\]|\\.)*")*?"class"/.test(text)) return true;
+  if (/^(?:\{|$)/.test(text) && start.length <= CHANGE_BYTES_MAX) return false;
+  throw new LineError(`a line must be a JSON object with "class" near its start: ${show(text)}`);
 }
 
 interface StartedObject {

@@ -28,6 +28,9 @@ test('rejects a first row that is evidently a record, unless it is named as the 
     '1949-01,112\n1949-02,118\n',
     'Ann,admin,yes,Oslo\nBob,admin,no,Oslo\nCy,user,yes,Rome\n',
     'the,2.5179324,1.29119,0.67111254\nand,1.9710809,2.31595,0.5838801\n',
+    '1,Pen,9.5,2026-01-01\n2,Ink,10,2026-01-02\n',
+    '1,n/d,2026-01-01\n2,10,2026-01-02\n',
+    '1,Ann,2026-01-31\n',
     '1|Ann\n2|Bob\n',
     '1,Ann\n5,Bob\n9,Cy\n',
     '101,Ann,34\n102,Bob,27\n',
@@ -51,6 +54,10 @@ test('accepts a header that has numbers or dates', async () => {
     'model,0.1,0.01,0.001\nA,0.91,0.93,0.92\nB,0.81,0.85,0.8\n',
     'term,2.5,97.5\nA,0.1,0.4\nB,0.2,0.9\n',
     'sample,400.25,401.75,403.25,class\nA,0.1,0.2,0.3,x\nB,0.1,0.2,0.3,y\n',
+    'model,0.5\nA,0.91\nB,0.85\n',
+    'test,3.9,3.10,3.11\nA,1.2,1.1,0.9\nB,2.2,2.1,1.9\n',
+    'name,2026-01,2026-02\nA,2026-01-05,2026-02-03\nB,2026-01-07,2026-02-09\n',
+    'player,Ann,Bob,Cy\nA,Bob,Ann,Cy\nB,Ann,Bob,Ann\n',
     'n,0.5\n1,1.5\n2,2.5\n',
     ',0.5\nA,1.5\nB,2.5\n',
     '0,1\n1,5\n2,7\n',
@@ -78,9 +85,32 @@ test('reads every row as a record with --fields', async () => {
     '1;Lee, Ann\n2;\n',
   ])
     for (const key of ['id', undefined]) await assertValues(text, VALUES, { ...FIELDS, key });
+  await assertValues('1|a|\n', [{ id: '1', name: 'a' }], { fields: ['id', 'name', ''] });
   await assertValues('1,a;b;c\n', [{ id: '1', name: 'a;b;c' }], FIELDS);
-  await assertValues('{"a":1}\t[b]\n', [{ id: '{"a":1}', name: '[b]' }], FIELDS);
+  await assertValues('{"a":1}\t[b]\n', [{ id: '{"a":1}', name: '[b]' }], {
+    ...FIELDS,
+    delimiter: '\t',
+  });
+  await assertRejected('{"id":1,"name":"a"}\n', /--fields does not apply to JSON/, FIELDS);
   await assertValues('7\n', [{ id: 7 }], { fields: ['id'], ...typed('number', 'id') });
+});
+
+test('notes a first record that may be a title, a header or a row of units', async () => {
+  for (const [first, count] of Object.entries({
+    'Report,,': 1,
+    'No,Who,Kg': 1,
+    ',,kg': 1,
+    '0,x,NA': 0,
+  })) {
+    const { notes } = await read(chunksOf(`${first}\n1,a,5\n2,b,6\n`), {
+      fields: ['id', 'v', 'w'],
+    });
+    assert.is(
+      notes.filter((note) => note.startsWith('line 1 becomes a record')).length,
+      count,
+      first,
+    );
+  }
 });
 
 test('replaces the header with --fields and --header-line', async () => {

@@ -8,7 +8,8 @@ export const NO_HEADER_REMEDY = 'if the file has no header, name the columns wit
 const KINDS = Object.entries({
   integer: /^[+-]?\d+$/,
   fraction: /^[+-]?(?:\d[\d,]*)?[.,]\d+(?:e[+-]?\d+)?$/i,
-  date: /^(?:\d{4}[-/](?:\d\d?[-/])?\d\d?|\d+[-/. ](?:\d\d?|[a-z]{3})[-/. ]\d+)(?:$|[T ]\d)/i,
+  month: /^\d{4}[-/]\d\d$/,
+  date: /^\d+[-/. ](?:\d\d?|[a-z]{3})[-/. ]\d+(?:$|[T ]\d)/i,
   identifier: /^(?:[\w.+-]+@[\w-]+\.[\w.-]+|https?:\/\/\S+|[\da-f-]{32,})$/i,
 });
 
@@ -17,15 +18,19 @@ export function checkIsHeader(first: SampleRow, below: readonly SampleRow[]): vo
   const cells = first.cells.map((cell) => cell.trim());
   const columns = cells.map((_, column) => below.map((row) => row.cells[column]?.trim() ?? ''));
   const kinds = cells.map((cell, column) => sharedKind(cell, columns[column]));
-  const recurs = (column: number): boolean => columns[column].includes(cells[column]);
+  const recurs = (column: number, offset = 0) => columns[column + offset]?.includes(cells[column]);
+  // In a table of pairs, the names in the header are the values of every column.
+  const isCategory = (kind: string | undefined, column: number): boolean =>
+    kind === 'word' && recurs(column) && !recurs(column, -1) && !recurs(column, 1);
+  const signs = [
+    ...['date', 'month', 'identifier'].map((kind) => kinds.includes(kind)),
+    kinds.includes('fraction') && (!areLevels(cells) || recurs(0)),
+    kinds.filter(isCategory).length > 2,
+    startsCount(cells, columns[0]),
+  ];
   // Programs leave the name of a column of row labels empty.
-  if (kinds.includes(undefined) || (cells[0] === '' && !recurs(0))) return;
-  const isRecord =
-    kinds.some((kind) => kind === 'date' || kind === 'identifier') ||
-    (kinds.includes('fraction') && (!areLevels(cells) || recurs(0))) ||
-    kinds.filter((kind, column) => kind === 'word' && recurs(column)).length > 2 ||
-    startsCount(cells, columns[0]);
-  if (!isRecord) return;
+  const isDoubtful = kinds.includes(undefined) || !below[0] || (cells[0] === '' && !recurs(0));
+  if (signs.filter(Boolean).length < (isDoubtful ? 2 : 1)) return;
   const line = first.start + 1;
   const remedy = `${NO_HEADER_REMEDY}; if this line is the header, use --header-line ${line}`;
   throw atLine(line, inputError(`this line looks like a record, not like a header; ${remedy}`));
@@ -35,8 +40,10 @@ export function checkIsHeader(first: SampleRow, below: readonly SampleRow[]): vo
 function sharedKind(cell: string, column: readonly string[]): string | undefined {
   const kind = kindOf(cell);
   const others = new Set(column.map(kindOf).filter((other) => other !== 'missing'));
-  if (kind === 'missing' || others.size === 0) return 'missing';
-  return others.has(kind) || (kind === 'integer' && others.has('fraction')) ? kind : undefined;
+  if (kind === 'missing' || column.length === 0 || others.has(kind)) return kind;
+  const isNumber = (one: string): boolean => one === 'integer' || one === 'fraction';
+  if (isNumber(kind) && [...others].some(isNumber)) return 'integer';
+  return others.size === 0 ? 'missing' : undefined;
 }
 
 function kindOf(cell: string): string {
@@ -49,18 +56,21 @@ function areLevels(cells: readonly string[]): boolean {
   const numbers = cells.map((cell) => Number.parseFloat(cell.replace(',', '.')));
   const start = numbers.findIndex((number) => !Number.isNaN(number));
   const levels = numbers.slice(start, numbers.findLastIndex(Number.isFinite) + 1);
-  if (start === 0 || levels.length < 2) return false;
+  if (start === 0 || (levels.length === 1 && levels[0] >= 1)) return false;
   // A few numbers are often sorted by chance, but then they are seldom round.
-  const digits = Math.min(3 * (levels.length - 1), 17);
+  const digits = Math.min(3 * (levels.length - 1) || 1, 17);
   if (levels.some((level) => Number(level.toPrecision(digits)) !== level)) return false;
-  return isAscending(levels) || (levels.length > 2 && isAscending(levels.toReversed()));
+  // As a version, 3.10 follows 3.9.
+  const minors = cells.slice(start).map((cell) => Number(cell.replace(`${levels[0] | 0}.`, '')));
+  const orders = levels.length > 2 ? [levels, levels.toReversed(), minors] : [levels];
+  return orders.some(isAscending);
 }
 
 /** Whether the first column numbers the rows, and `cells` are not the numbers of the columns. */
 function startsCount(cells: readonly string[], column: readonly string[]): boolean {
   const ids = [cells[0], ...column].map((cell) => (/^\d+$/.test(cell) ? Number(cell) : Number.NaN));
   const isRun = cells.every((cell, index) => Number(cell) === ids[0] + index);
-  if (column.length === 0 || (isRun && (cells.length > 1 || ids[0] === 0))) return false;
+  if (isRun && (cells.length > 1 || ids[0] === 0)) return false;
   return isAscending(ids) && (ids[0] === 1 || ids[1] === ids[0] + 1);
 }
 

@@ -4,6 +4,7 @@ import { count } from '../../../common/text/numbers.ts';
 import { NO_HEADER_REMEDY } from './csv-first-row.ts';
 import { defaultName, findHeader, HEAD_LINES_MAX, keyNamesIn, nameColumns } from './csv-header.ts';
 import { csvRows, isBlank, type Row } from './csv-rows.ts';
+import { isOutlier } from './csv-shape.ts';
 import { hasEscapes } from './dump-escapes.ts';
 import { FieldConverter } from './field-types.ts';
 import { countLineBreaks, LINE_BREAKS, peekText, skipLines } from './input-text.ts';
@@ -42,6 +43,8 @@ export async function* csvRecords(
     const filled = rows.filter(({ cells }) => !cells.every(isBlank));
     if (filled.length === 0) continue;
     columns ??= columnsOf(filled.shift()!, { ...options, ...dialect }, note);
+    if (last === undefined && isOutlier(filled, options.null ?? []))
+      note(`line ${filled[0].line} becomes a record, but may be a title, a header or units`);
     last = filled.at(-1);
     if (last !== undefined) yield filled.map(columns.recordOf, columns);
   }
@@ -118,28 +121,30 @@ class Columns {
   }
 
   #check(cells: readonly string[]): void {
-    const [{ length }, { fields }] = [this.#header, this.#options];
+    const { length } = this.#header;
+    const source = this.#options.fields ? '--fields' : 'the header';
     if (cells.length > length && cells.some((cell) => /^ +"/.test(cell)))
       throw inputError('the row has too many cells; remove the space before each opening quote');
     if (cells.length < this.#cellsMin || cells.length > length) {
-      const text = `the row has ${count(cells.length, 'cell')}, but ${fields ? '--fields' : 'the header'} has ${length}`;
+      const text = `the row has ${count(cells.length, 'cell')}, but ${source} has ${length}`;
       const delimiter = show(this.#options.delimiter);
       const remedy =
         cells.length > length
           ? `quote a cell that contains ${delimiter}, and remove a surplus ${delimiter} at the end`
           : `add the missing ${delimiter}, or remove the line if it is not a record`;
-      const other =
-        this.#isFirstRow && !fields ? '; if this row is the header, use --header-line' : '';
+      const other = this.#isFirstRow ? '; for a header or title, use --header-line' : '';
       const single =
         length === 1 && this.#options.delimiter === ','
           ? '; for a single column, use --delimiter tab'
           : '';
       throw inputError(`${text}; ${remedy}${other}${single}`);
     }
-    const remedy = fields ? 'skip it with --header-line' : `remove it; ${NO_HEADER_REMEDY}`;
+    const remedy = this.#options.fields
+      ? 'skip it with --header-line'
+      : `remove it; ${NO_HEADER_REMEDY}`;
     // In a list of words, the name of the only column may well be one of the words.
     if (length > 1 && cells.every((cell, column) => simplified(cell) === this.#header[column]))
-      throw inputError(`the row repeats ${fields ? '--fields' : 'the header'}; ${remedy}`);
+      throw inputError(`the row repeats ${source}; ${remedy}`);
   }
 
   /** Notes the signs that a valid file may not mean what its author intended. */
@@ -148,7 +153,7 @@ class Columns {
     if (this.#isFirstRow) {
       const names = [...keyNamesIn(this.#names, this.#options), ...(type?.keys() ?? [])];
       const values = new Set(cells.map(folded));
-      if ([...names, ...fields].some((name) => values.has(folded(name))))
+      if ([...names, ...fields].some((name) => name && values.has(folded(name))))
         this.#note(
           "the first record contains a field's name; if it is the header, use --header-line",
         );
@@ -158,9 +163,7 @@ class Columns {
       delimiter === '\t' || cells.length === 1 || this.#options.null?.includes('\\N');
     for (const cell of cells) {
       if (mayBeDump && hasEscapes(cell, this.#options))
-        this.#note(
-          "backslash escapes are stored as written; for a database's dump, use --unescape",
-        );
+        this.#note("backslashes are stored as written; for a database's escapes, use --unescape");
       if (delimiter === '\t' && cell.includes('\t'))
         this.#note('quotes enclose a tab; if they are ordinary characters, use --no-quotes');
       if (cell === '' || (cell[0] !== ' ' && cell[cell.length - 1] !== ' ')) continue;

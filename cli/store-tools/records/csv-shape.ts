@@ -14,6 +14,8 @@ import { atLine, inputError, type RecordOptions } from './record.ts';
 /** In order of preference. Cells that contain commas are more common than cells with tabs or semicolons. */
 const DELIMITERS = ['\t', ';', ',', '|'];
 
+type Cells = Pick<SampleRow, 'cells'>;
+
 /** The rows that are not blank, split at one delimiter. */
 interface Table {
   readonly dialect: Dialect;
@@ -112,12 +114,15 @@ function mayBeTitle(
   );
 }
 
+/** Whether the first record differs from all others as a title or a header would. */
+export function isOutlier([first, ...others]: readonly Cells[], nulls: readonly string[]): boolean {
+  if (others.length < 2) return false;
+  const isTitle = widthOf(first.cells) === 1 && others.every(({ cells }) => widthOf(cells) > 2);
+  return isTitle || headsNumbers(first, others, nulls);
+}
+
 /** Whether `row` has a word above a column of numbers. */
-function headsNumbers(
-  row: SampleRow,
-  below: readonly SampleRow[],
-  nulls: readonly string[],
-): boolean {
+function headsNumbers(row: Cells, below: readonly Cells[], nulls: readonly string[]): boolean {
   const hasValue = (cell = ''): boolean =>
     !isBlank(cell) && !NULL_LIKE.test(cell.trim()) && !nulls.includes(cell);
   return row.cells.some((name, column) => {

@@ -24,6 +24,11 @@ test('decodes each escape once', async () => {
   await assertValues(json, values, { ...DUMP, ...typed('json') });
 });
 
+test('splits a dump only at tabs, and does not take JSON for a dump', async () => {
+  await assertValues('a, b\n', [{ id: 'a, b' }], { ...DUMP, fields: ['id'] });
+  await assertRejected('{"id":1}\n', /--unescape does not apply to JSON/, DUMP);
+});
+
 test('rejects a backslash that is not an escape', async () => {
   for (const cell of ['C:\\users', 'end\\', 'a\\N'])
     await assertRejected(`id\tv\n1\t${cell}\n`, /^line 2: --unescape cannot decode/, DUMP);

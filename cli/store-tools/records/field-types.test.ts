@@ -170,6 +170,10 @@ test('converts a nested field', async () => {
   const value = { id: 1, at: { $date: '1970-01-01' }, a: [{ n: 1.1 }] };
   await assertValues(text, [{ ...value, at: { $date: new Date(0) } }], typed('date', 'at.$date'));
   await assertValues(text, [{ ...value, a: [{ n: '1.10' }] }], typed('string', 'a.0.n'));
+  await assertValues(text, [{ ...value, a: [{ n: null }] }], {
+    ...typed('number', 'a.0.n'),
+    null: ['1.10'],
+  });
   await assertRejected(text, /; use --type 'at.\$date=date'$/, typed('date', 'at'));
   await assertRejected(text, /no record has the field "at.x"/, typed('date', 'at.x'));
 });

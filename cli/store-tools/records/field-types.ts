@@ -43,9 +43,7 @@ export class FieldConverter {
   /** Replaces the values in place. */
   convert(fields: Fields): void {
     if (this.#nulls.size > 0)
-      for (const name of Object.keys(fields))
-        if (typeof fields[name] !== 'object' && this.#nulls.has(String(fields[name])))
-          fields[name] = null;
+      for (const name of Object.keys(fields)) if (this.#isNull(fields[name])) fields[name] = null;
     // Decode AFTER matching --null, because `\\N` is the text `\N`.
     if (this.#isDump)
       for (const [name, cell] of Object.entries(fields))
@@ -55,7 +53,8 @@ export class FieldConverter {
       if (holder === undefined) continue;
       const value = holder[property];
       try {
-        holder[property] = this.#valueOf(value, type);
+        holder[property] =
+          holder !== fields && this.#isNull(value) ? null : this.#valueOf(value, type);
       } catch (error) {
         if (!(error instanceof TangoError)) throw error;
         const text = `the field ${show(name)} cannot be read as ${type}: value=${show(value)}`;
@@ -63,6 +62,10 @@ export class FieldConverter {
         throw inputError(`${text}; ${remedy}`);
       }
     }
+  }
+
+  #isNull(value: unknown): boolean {
+    return typeof value !== 'object' && this.#nulls.has(String(value));
   }
 
   /** Only a JSON input has values other than strings. */

@@ -150,7 +150,7 @@ test('rejects flags that do not fit', async () => {
     '--records a --delimiter ,',
     '--entries --fields a',
     '--fields a,a',
-    '--fields a,,b',
+    '--fields ,',
   ])
     await assertFails('', new RegExp(flags.split(' ')[0]), [...FLAGS, ...flags.split(' ')], 2);
 });
@@ -176,7 +176,7 @@ test('stops reading a file that is not an export, whatever its line ends', async
     ['id\r', '1\r', 2 * CHUNK_BYTES],
     ['', '{"id":1}\r', 2 * CHUNK_BYTES],
     ['{\n"data":[', '{"id":1},', 2 * CHUNK_BYTES],
-    ['{"object":"list","data":[', '{"id":1},', 2 * CHANGE_BYTES_MAX],
+    ['{"object":"list","data":[', '{"class":"a"},', 2 * CHANGE_BYTES_MAX],
   ] as const) {
     let bytes = 0;
     const endless = async function* () {

@@ -52,9 +52,10 @@ export async function* decodeText(
     } catch {
       valid = heldBack + validPrefix(follower, bytes);
     }
-    const other = substitutes ? ', or has a character that Node cannot decode' : '';
-    const text = `the text is not valid ${decoder.encoding.toUpperCase()}${other}`;
-    const remedy = 'save the file as UTF-8, or name its encoding, as in --encoding windows-1252';
+    const text = `the text is not valid ${decoder.encoding.toUpperCase()}`;
+    const remedy = substitutes
+      ? 'it may also have a character that Node cannot decode, so save the file as UTF-8'
+      : 'save the file as UTF-8, or name its encoding, as in --encoding windows-1252';
     throw atLine(line + countLineBreaks(valid), inputError(`${text}; ${remedy}`));
   };
   for await (const bytes of all) {

@@ -45,7 +45,7 @@ class JsonReader {
   readonly #tokenize = jsonTokenizer(true);
   readonly #builder: ValueBuilder;
   readonly #converter: FieldConverter;
-  /** Sees the tokens around the records of `--records` or `--entries`. Otherwise, it sees the first object. */
+  /** Sees the tokens around the records. Without `--records` or `--entries`, it sees the first object. */
   readonly #wrapper: JsonWrapper;
   /** The fields of `--type` that no record has had so far. */
   readonly #unseen: Set<string>;
@@ -199,11 +199,8 @@ class JsonReader {
     }
     for (const typed of this.#unseen) if (placeOf(fields, typed)) this.#unseen.delete(typed);
     this.#converter.convert(fields);
-    this.#completed.push({
-      line,
-      fields,
-      ...(name !== undefined && { property: { name, value } }),
-    });
+    const property = name === undefined ? undefined : { name, value };
+    this.#completed.push(property ? { line, fields, property } : { line, fields });
     this.#count++;
     this.#previousLine = this.#startLine;
     this.#startLine = 0;

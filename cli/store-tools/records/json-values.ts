@@ -62,9 +62,9 @@ export class ValueBuilder extends Assembler {
 
   #numberOf(text: string): number | bigint | string | null {
     const isField = this.depth === 1 && this.key !== null;
-    if (isField && this.#nulls?.includes(text)) return null;
     // These types are converted from the digits as they are written.
     const type = this.#types?.get(isField ? (this.key as string) : this.#numberPath);
+    if ((isField || type) && this.#nulls?.includes(text)) return null;
     // As text, the point could be taken for a thousands separator.
     if (type === 'bigint' && !isInteger(text))
       throw inputError(

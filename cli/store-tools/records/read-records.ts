@@ -6,7 +6,8 @@ import { jsonRecords } from './json-records.ts';
 import { inputError, type Note, type RecordBatches, type RecordOptions } from './record.ts';
 
 /** A declaration, or a tag followed by another. A header such as `<DATE>,<OPEN>` does not match. */
-const MARKUP = /^\s*<(?:!doctype\s|\?xml\s|html[\s>]|h1>|(?=.*<\/)[^<>]+> *(?:[\r\n]\s*)?<)/is;
+const MARKUP =
+  /^\s*<(?:!doctype\s|\?xml\s|html[\s>]|h1>|a href=|(?=.*<\/)[^<>]+> *(?:[\r\n]\s*)?<)/is;
 
 export interface RecordInput {
   readonly source: AsyncIterable<Uint8Array>;
@@ -27,14 +28,17 @@ export async function* readRecords(
   if (!isCsv && MARKUP.test(head))
     throw inputError('the input is HTML or XML, perhaps an error page; for CSV, use --header-line');
   const jsonFlag = options.records ? '--records' : options.entries && '--entries';
-  if (!isCsv && isJson(head, file, options)) yield* jsonRecords(all, options, note);
-  else if (!jsonFlag) yield* csvRecords(all, options, note);
-  else throw inputError(`${jsonFlag} applies only to JSON, but the input is not a JSON object`);
+  const csvFlag = options.fields ? '--fields' : options.unescape && '--unescape';
+  if (!isCsv && isJson(head, file)) {
+    if (!csvFlag) return yield* jsonRecords(all, options, note);
+    throw inputError(`${csvFlag} does not apply to JSON; if the input is CSV, add --delimiter`);
+  }
+  if (jsonFlag) throw inputError(`${jsonFlag} applies only to JSON, but the input is not JSON`);
+  yield* csvRecords(all, options.unescape ? { delimiter: '\t', ...options } : options, note);
 }
 
 /** The name decides only if the first characters are ambiguous, as in a header such as `[id],[name]`. */
-function isJson(head: string, file: string, options: RecordOptions): boolean {
-  if (options.fields !== undefined || options.unescape) return false;
+function isJson(head: string, file: string): boolean {
   if (/^\s*(?:\{\s*"|\[\s*\{)/.test(head)) return true;
   if (/\.(?:jsonl?|ndjson)(?:\.gz)?$/i.test(file)) return true;
   return /^\s*[[{]/.test(head) && !/\.[ct]sv(?:\.gz)?$/i.test(file);

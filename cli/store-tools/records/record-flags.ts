@@ -30,9 +30,7 @@ export function recordOptions(): Option[] {
       'the array of records in a JSON object, such as data.items',
       pathOption,
     ).conflicts(CSV_FLAGS),
-    new Option('--entries', 'import each property of a JSON object, keyed by its name').conflicts(
-      CSV_FLAGS,
-    ),
+    new Option('--entries', 'make each property of a JSON object an entry').conflicts(CSV_FLAGS),
     option(
       '--type <field=type>',
       `convert a field to ${FIELD_TYPES.join(', ')}; repeatable`,
@@ -111,7 +109,8 @@ function addType(text: string, types = new Map<string, FieldType>()): Map<string
 
 function fieldsOf(text: string, previous: readonly string[] = []): readonly string[] {
   const names = [...previous, ...text.split(',').map((name) => name.trim())];
-  if (!names.includes('') && new Set(names).size === names.length) return names;
+  const given = names.filter(Boolean);
+  if (given.length > 0 && new Set(given).size === given.length) return names;
   throw new UsageError(`--fields must give each column a different name: --fields=${text}`);
 }
 

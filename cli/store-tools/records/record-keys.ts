@@ -1,4 +1,4 @@
-/** Derives the key of a record from `--key`: one field, an array of fields, or the record's name or number. */
+/** Derives the key of a record from `--key`: one field, several fields, or the record's name or number. */
 import { show } from '../../../common/arguments.ts';
 import { firstRow } from './csv-rows.ts';
 import {
