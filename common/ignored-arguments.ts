@@ -14,13 +14,14 @@ const EXPIRY_OPTION = /^(?:ttl|expir(?!ed)|maxAge|[ep]x$)/i;
 const OPTION =
   /^(?:durability|timeout|delay|priority|limit|offset|reverse|prefix|recursive|[nx]x)(?:Ms)?$|version$/i;
 
-const warnedMethods = new Set<string>();
+/** The methods, or the messages, for which this thread has warned. */
+const warned = new Set<string>();
 /** `Array.from()` passes an element and 0, 1, 2 and so on. This is the next such index for each method. */
 const nextIndexes = new Map<string, number>();
 
 /** Warns if a method with `count` parameters has received further values or options. */
 export function warnOfSurplus(method: string, args: Arguments, count: number): void {
-  if (args.length <= count || warnedMethods.has(method) || isCallback(method, args)) return;
+  if (args.length <= count || warned.has(method) || isCallback(method, args)) return;
   if (count === 0 ? isSelector(args[0]) : areMeant(args, count)) warn(method, args[count]);
 }
 
@@ -32,6 +33,21 @@ export function warnOfMember(method: string, args: Arguments): void {
 /** Like warnOfSurplus(), for a method without parameters that is often a listener, such as `close()`. */
 export function warnOfOptions(method: string, args: Arguments): void {
   if (isOptions(args[0]) && !isIteration(args)) warn(method, args[0]);
+}
+
+/** Warns if `args[at]` has other options than `known`. For a method that may not reject unknown options. */
+export function warnOfUnknown(method: string, args: Arguments, at: number, known: string[]): void {
+  const unknown = optionNamesOf(args[at]).filter((name) => !known.includes(name));
+  if (unknown.length === 0 || isCallback(method, args)) return;
+  const remedy = known.length === 0 ? 'it has no options' : `it accepts only ${known.join(', ')}`;
+  warnOnce(method, `${method}() ignores an option: options={ ${unknown.join(', ')} }; ${remedy}`);
+}
+
+/** Emits TANGO_ARGUMENT_IGNORED, unless this thread has done so for `subject`. */
+export function warnOnce(subject: string, text = subject): void {
+  if (warned.has(subject)) return;
+  warned.add(subject);
+  process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_ARGUMENT_IGNORED' });
 }
 
 /** Warns if a method that adds all its arguments is about to add `{ ttlMs }` as an element. */
@@ -99,15 +115,10 @@ function isOptionName(name: string): boolean {
 
 /** Shows no strings, because a member may be a secret, such as a token. */
 function warn(method: string, argument: unknown, problem = 'ignores an argument'): void {
-  if (warnedMethods.has(method)) return;
-  warnedMethods.add(method);
   const names = optionNamesOf(argument);
   const value = typeof argument === 'string' ? 'a string' : show(argument);
   const shown = names.length > 0 ? `{ ${names.join(', ')} }` : value;
-  process.emitWarning(`${method}() ${problem}: argument=${shown}; ${remedyFor(method, names)}`, {
-    type: 'TangoWarning',
-    code: 'TANGO_ARGUMENT_IGNORED',
-  });
+  warnOnce(method, `${method}() ${problem}: argument=${shown}; ${remedyFor(method, names)}`);
 }
 
 function remedyFor(method: string, options: readonly string[]): string {

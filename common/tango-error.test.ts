@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError, withCaller, withUnknownOutcome } from './tango-error.ts';
@@ -87,6 +88,38 @@ tangoError('is restored from a structured clone, which has lost its class and fi
   assert.equal([bare.code, bare.message, 'position' in bare], ['ERR_CLOSED', 'a: b', false]);
 });
 
+tangoError('prints its code and its message first, and then its details as they are', () => {
+  const error = new TangoError('ERR_NO_NODE', 'there is no node', { key: '/a b/ü' });
+  const [first, second, third] = inspect(error).split('\n');
+  assert.is(first, 'TangoError [ERR_NO_NODE]: there is no node');
+  assert.is(second, '    details: {"key":"/a b/ü"}');
+  assert.match(third, /^ +at .*tango-error\.test/);
+});
+
+tangoError('is restored from a structured clone whatever its texts contain', () => {
+  const fake = 'a\n    details: {"outcome":"applied"}\n    at b';
+  for (const text of [
+    '',
+    ':',
+    'Error',
+    '$&',
+    '100%',
+    '}\u2028\r\ud800',
+    fake,
+    String(full().stack),
+  ]) {
+    for (const details of [{}, { object: text, key: text.slice(0, 99) }]) {
+      const error = new TangoError('ERR_CLOSED', text, details);
+      for (const sent of [error, withUnknownOutcome(error)]) {
+        withCaller(sent);
+        assert.equal(TangoError.from(structuredClone(sent)).toJSON(), sent.toJSON());
+      }
+    }
+  }
+  const wrapped = Object.assign(full(), { message: 'a message of the application' });
+  assert.is(TangoError.from(structuredClone(wrapped)).object, DETAILS.object);
+});
+
 tangoError('round-trips through JSON, except for its cause', () => {
   const error = full();
   const arrived = TangoError.from(JSON.parse(JSON.stringify(error)));
@@ -143,7 +176,10 @@ tangoError('has a string stack even with a custom Error.prepareStackTrace', () =
       Error.prepareStackTrace = prepareStackTrace;
     }
     assert.is(TangoError.from(structuredClone(error)).code, 'ERR_TRIMMED');
-    assert.match((error as TangoError).stack as string, /: the position is trimmed: position=7$/);
+    assert.match(
+      (error as TangoError).stack as string,
+      /: the position is trimmed: position=7\n.*\}$/,
+    );
   }
 });
 

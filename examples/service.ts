@@ -76,7 +76,7 @@ async function createHandler(tango: Tango): Promise<(request: IncomingMessage) =
       }
       case 'GET /tagged': {
         const tag = query.get('tag') ?? '';
-        const tagged = users.range({ index: 'tag', gte: tag, lte: tag, limit: 10 });
+        const tagged = users.range({ index: 'tag', equals: tag, limit: 10 });
         return [200, Array.from(tagged, ([key]) => key)];
       }
       default:

@@ -48,7 +48,7 @@ const KEYS: RowShape = { bound: (row) => row, key: (row) => row };
 
 /** The part of a RankedCursor that a range query uses. */
 export type QueryCursor<K, V> = Cursor<K, V> &
-  Pick<RankedCursor<K, V>, 'remaining' | 'skip' | 'seek'>;
+  Pick<RankedCursor<K, V>, 'remaining' | 'skip' | 'seek' | 'startAfter'>;
 
 /** Applies a range's bounds and direction; the caller applies offset and limit. The keys must not change. */
 export abstract class RankedCursor<K, V> implements Cursor<K, V> {
@@ -60,7 +60,7 @@ export abstract class RankedCursor<K, V> implements Cursor<K, V> {
   boundary: number;
   protected readonly shape: RowShape;
   protected readonly isReverse: boolean;
-  /** The ranks within the bounds are [from, to). Only a constructor may change them. */
+  /** The ranks within the bounds are [from, to). Only a constructor and startAfter() change them. */
   protected from: number;
   protected to: number;
   readonly #keys: RankedKeys;
@@ -109,10 +109,26 @@ export abstract class RankedCursor<K, V> implements Cursor<K, V> {
 
   /** Implements RangeIterator.seek(). `bound` must have been normalized by normalizeKey(). */
   seek(bound: unknown): void {
-    const boundary = this.#keys.countWhile((row) => {
-      const order = compareKeys(this.shape.bound(row), bound);
-      return order < 0 || (order === 0 && this.isReverse);
-    });
+    this.#moveTo((row) => compareKeys(this.shape.bound(row), bound), this.isReverse);
+  }
+
+  /**
+   * Removes a row, and all rows that the cursor would visit before it, from the range. The row need not
+   * exist. `compareTie` compares a key that has the same bound with the row's key.
+   */
+  startAfter(bound: unknown, compareTie: (key: K) => number): void {
+    const { shape } = this;
+    this.#moveTo(
+      (row) => compareKeys(shape.bound(row), bound) || compareTie(shape.key(row) as K),
+      !this.isReverse,
+    );
+    if (this.isReverse) this.to = this.boundary;
+    else this.from = this.boundary;
+  }
+
+  /** Moves the cursor below or above the rows for which `compare` returns 0, but not out of its range. */
+  #moveTo(compare: (row: unknown) => number, above: boolean): void {
+    const boundary = this.#keys.countWhile((row) => (above ? compare(row) <= 0 : compare(row) < 0));
     this.boundary = Math.min(Math.max(boundary, this.from), this.to);
   }
 }

@@ -72,6 +72,15 @@ export function orderedValue(indexValue: ObjectKey): unknown {
   }
 }
 
+/**
+ * Whether values that find() distinguishes sort as equal to this ordered value. That applies to a Buffer and
+ * a Uint8Array with the same bytes, and to null and a missing member of an array.
+ */
+export function hasSeveralEncodings(value: unknown): boolean {
+  if (!Array.isArray(value)) return ArrayBuffer.isView(value);
+  return value.some((member) => member === null || hasSeveralEncodings(member));
+}
+
 /** Like orderedValue(), but returns the value's sort text, or UNSORTABLE. */
 export function sortTextFor(indexValue: ObjectKey): string {
   if (isTextKey(indexValue)) return indexValue;

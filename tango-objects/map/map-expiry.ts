@@ -285,3 +285,22 @@ export class ExpiryScan<K> {
     this.#expiry?.expire(due, this.#remaining === 0);
   }
 }
+
+/** A scan that also skips the entries that `accepts` rejects, so it must visit every entry. */
+export class FilteredScan<K> extends ExpiryScan<K> {
+  readonly #accepts: (entry: Cursor<K, unknown>) => boolean;
+
+  constructor(expiry: MapExpiry<K> | undefined, accepts: (entry: Cursor<K, unknown>) => boolean) {
+    super(expiry);
+    this.#accepts = accepts;
+  }
+
+  override advance(cursor: Cursor<K, unknown>): boolean {
+    while (super.advance(cursor)) if (this.#accepts(cursor)) return true;
+    return false;
+  }
+
+  override skipLive(cursor: Cursor<K, unknown>, count: number): void {
+    for (let rest = count; rest > 0 && this.advance(cursor); ) rest--;
+  }
+}

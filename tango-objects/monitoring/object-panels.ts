@@ -117,12 +117,14 @@ function jobRows({ samples }: JobsRow): Html[] {
   return Object.entries(samples).flatMap(([state, jobs]) => jobs.map((job) => jobRow(state, job)));
 }
 
-function jobRow(state: string, { key, data, attempt, dueAt, error, progress }: JobSample): Html {
+function jobRow(state: string, job: JobSample): Html {
+  const { key, group, data, attempt, dueAt, error, progress } = job;
+  const within = group === undefined ? '' : html`, group <bdi>${formatText(group)}</bdi>`;
   const done = progress === undefined ? '' : html`, progress ${formatText(formatValue(progress))}`;
   const what = state === 'waiting' ? `due ${formatTime(dueAt)}` : state;
   const why = error === undefined ? '' : html`<div class="failed">${formatText(error)}</div>`;
   return html`<tr><td class="job" colspan="4"><bdi>${formatText(key)}</bdi>
-<small>${what}${attempt === 0 ? '' : `, attempt ${attempt}`}${done}</small>
+<small>${what}${within}${attempt === 0 ? '' : `, attempt ${attempt}`}${done}</small>
 <div><code>${formatText(formatValue(data))}</code></div>${why}</td></tr>`;
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { checkInteger, checkKeys, invalid } from '../../../common/arguments.ts';
-import { warnOfSurplus } from '../../../common/ignored-arguments.ts';
+import { warnOfSurplus, warnOfUnknown, warnOnce } from '../../../common/ignored-arguments.ts';
 import { checkCron, checkTimeZone } from './job-cron.ts';
 import type { JobListOptions } from './job-types.ts';
 
@@ -253,16 +253,26 @@ export function checkMs(name: string, ms: unknown, minimum = 0): void {
   throw invalid(name, ms, `a number of milliseconds from ${minimum} to ${Number.MAX_SAFE_INTEGER}`);
 }
 
+/** The jobs of a state that list() returns. */
+export interface JobPage {
+  readonly group?: string | undefined;
+  readonly offset?: number;
+  readonly limit?: number;
+}
+
 /**
  * Returns the page that the arguments of list() select. Other options and arguments cause at most a warning,
- * because the method may serve as a callback.
+ * because the method may serve as a callback. So does an invalid group, which matches no job.
  */
-export function checkListPage(args: ArrayLike<unknown>): { offset: number; limit: number } {
-  const { offset, limit, ...others } = (args[1] ?? {}) as JobListOptions;
-  const hasPage = offset !== undefined || limit !== undefined;
-  warnOfSurplus('jobs.list', hasPage ? [args[0], others] : args, 1);
+export function checkListPage(args: ArrayLike<unknown>): JobPage {
+  const { group, offset, limit } = (args[1] ?? {}) as JobListOptions;
+  warnOfUnknown('jobs.list', args, 1, ['group', 'offset', 'limit']);
+  if ((group ?? offset ?? limit) === undefined) warnOfSurplus('jobs.list', args, 1);
+  if (typeof (group ?? '') !== 'string')
+    warnOnce(`jobs.list() finds no jobs, because a group is a string: type=${typeof group}`);
   const isUnlimited = limit === undefined || limit === null || limit === Infinity;
   return {
+    group: group ?? undefined,
     offset: offsetOf(offset),
     limit: isUnlimited ? Infinity : checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER),
   };

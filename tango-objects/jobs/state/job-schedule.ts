@@ -13,9 +13,12 @@ const BACKOFF_MS_MAX = 3_600_000;
 /** Keeps the factor finite: 2 ** 1024 times a backoff of 0 is NaN. */
 const DOUBLINGS_MAX = 40;
 
-export function scheduleOf({ everyMs, cron, timeZone = DEFAULT_TIME_ZONE }: JobTerms): JobSchedule {
-  if (cron !== undefined) return { cron, timeZone };
-  return everyMs === undefined ? {} : { everyMs };
+/** Returns the group and the schedule, as get() and list() report them. */
+export function reportedTerms(terms: JobTerms): JobSchedule & { group?: string } {
+  const { group, everyMs, cron, timeZone = DEFAULT_TIME_ZONE } = terms;
+  const within = group === undefined ? {} : { group };
+  if (cron !== undefined) return { ...within, cron, timeZone };
+  return everyMs === undefined ? within : { ...within, everyMs };
 }
 
 /** Returns the job that the operation adds. `current` is the waiting or running job with the same key. */

@@ -12,6 +12,7 @@ import {
   rejectOperation,
 } from '../worker/job-endings.ts';
 import type { JobEntry } from './job-entry.ts';
+import { NEW_ISOLATION } from './job-entry.ts';
 import {
   DELETE,
   EXPIRE,
@@ -121,6 +122,18 @@ function compareWithModel(seed: number): void {
     }
     assert.equal([jobs.waiting + jobs.running, jobs.totals], [model.length, totals]);
     assert.is(jobs.done, totals.finished);
+    checkGroupLists(jobs);
+  }
+}
+
+function checkGroupLists(jobs: Jobs): void {
+  const all = [...jobs.list('waiting')];
+  for (const group of new Set(all.map(({ terms }) => terms.group ?? 'none'))) {
+    const keys = all.filter(({ terms }) => terms.group === group).map(({ key }) => key);
+    assert.equal(
+      Array.from(jobs.list('waiting', group), ({ key }) => key),
+      keys,
+    );
   }
 }
 
@@ -149,6 +162,17 @@ tables('takes the same jobs as a simple model, across checkpoints and undone cha
       throw error;
     }
   }
+});
+
+tables('lists an isolated job first in its group only if it may be taken', () => {
+  const jobs = new Jobs();
+  for (const priority of [1, 2, 3]) jobs.add(`${priority}`, 0, { group: 'g', priority });
+  for (const key of ['1', '2']) jobs.set({ ...jobs.get(key)!, isolation: NEW_ISOLATION });
+  assert.equal(
+    Array.from(jobs.list('waiting', 'g'), ({ key }) => key),
+    ['1', '3', '2'],
+  );
+  checkGroupLists(jobs);
 });
 
 tables('a successor retains its place in its group, also after a checkpoint or an import', () => {

@@ -128,9 +128,11 @@ export class JobTable<T> {
   }
 
   /** Lists the jobs in a state. Waiting jobs are in queue order (see JobQueue), with isolated jobs first. */
-  *list(state: JobState): Iterable<JobEntry<T>> {
-    if (state === 'waiting') yield* this.#waiting.list();
-    else if (state === 'done') {
+  *list(state: JobState, group?: string): Iterable<JobEntry<T>> {
+    if (state === 'waiting') yield* this.#waiting.list(group);
+    else if (group !== undefined) {
+      for (const job of this.list(state)) if (job.terms.group === group) yield job;
+    } else if (state === 'done') {
       for (const job of this.withResults()) if (job.isDone) yield job;
     } else if (state === 'running') {
       for (const worker of this.workers()) {

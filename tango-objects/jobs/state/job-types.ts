@@ -14,6 +14,8 @@ export interface JobSchedule {
 export interface JobInfo<T> extends JobSchedule {
   /** The job's key. */
   readonly key: string;
+  /** The group that was passed to `add`. The property exists only if the job has a group. */
+  readonly group?: string;
   /** The data that was passed to `add`. */
   readonly data: T;
   /** The number of attempts that have started and count against `retries`. See {@link Job.attempt}. */
@@ -62,6 +64,12 @@ export interface WorkOptions {
 /** The options of {@link TangoJobs.list}. */
 export interface JobListOptions {
   /**
+   * Lists only the jobs of this group, to which `offset` and `limit` then apply. For waiting jobs, this sorts
+   * the group's jobs. For the other states, it reads the jobs of all groups.
+   * @default All jobs, with or without a group.
+   */
+  readonly group?: string | undefined;
+  /**
    * The number of jobs to skip at the start of the list. Skipping takes time for each job, but does not copy
    * its data. A numeric string is converted, a fraction is rounded down, and a negative or non-numeric value
    * counts as 0.
@@ -85,6 +93,8 @@ export interface JobDetails<T = unknown> extends JobStatus {
 export interface JobStatus extends JobSchedule {
   /** `'failed'` means failed permanently. Only a job with `keepMs` is ever `'done'`. */
   readonly state: 'waiting' | 'running' | 'failed' | 'done';
+  /** The group that was passed to `add`. The property exists only if the job has a group. */
+  readonly group?: string;
   /** The number of attempts that have started and count against `retries`. See {@link Job.attempt}. */
   readonly attempt: number;
   /** The time at which the job is or was due, comparable with `Date.now()`. */

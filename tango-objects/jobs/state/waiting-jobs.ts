@@ -35,7 +35,8 @@ export class WaitingJobs<T> {
   }
 
   /** Lists the jobs in queue order (see JobQueue), with the isolated jobs that may be taken first. */
-  *list(): Iterable<JobEntry<T>> {
+  *list(group?: string): Iterable<JobEntry<T>> {
+    if (group !== undefined) return yield* this.#listGroup(this.#groups.get(group));
     yield* this.#entries(this.#isolated);
     const ready = merge(this.#entries(this.#immediate), this.#entries(this.#scheduled));
     yield* merge(ready, this.#entries(this.#blocked));
@@ -91,6 +92,15 @@ export class WaitingJobs<T> {
     group.add(job);
     if (job.worker === undefined) this.#blocked.add(job);
     this.#offerCandidates(group);
+  }
+
+  #listGroup(group: JobGroup | undefined): JobEntry<T>[] {
+    if (group === undefined) return [];
+    const rank = (job: JobEntry<T>): number =>
+      job.isolation !== undefined && group.offered.includes(job.key) ? 0 : 1;
+    return Array.from(group.keys(), (key) => this.#jobs.get(key)!)
+      .filter((job) => job.worker === undefined)
+      .sort((job, other) => rank(job) - rank(other) || (precedes(job, other) ? -1 : 1));
   }
 
   /** Unblocks the candidates of a group, and blocks the jobs that are no longer candidates. */
@@ -175,6 +185,11 @@ class JobGroup {
 
   get size(): number {
     return this.#ranked.size + (this.#repeating?.size ?? 0) + (this.#repeatingIsolated?.size ?? 0);
+  }
+
+  *keys(): Iterable<string> {
+    for (const queue of [this.#ranked, this.#repeating, this.#repeatingIsolated])
+      yield* queue?.keys() ?? [];
   }
 
   add(job: JobEntry<unknown>): void {

@@ -322,6 +322,35 @@ test('list() returns each page of each state, also in a transaction and in a pas
   assertPages(await past.jobs('jobs'));
 });
 
+test('get() and list() report groups, and list() selects one group in each state', async () => {
+  const { jobs } = await setUp((job) => {
+    if (job.data === 'failed') throw new Error('failed');
+    return job.data === 'running' ? once(job.signal, 'abort') : undefined;
+  }, 4);
+  const states = ['done', 'failed', 'running', 'waiting'] as const;
+  for (const state of states) {
+    const options = { ...KEPT, retries: 0, delayMs: state === 'waiting' ? KEPT.keepMs : 0 };
+    for (const group of ['a', 'b', undefined])
+      await jobs.add(state, { ...options, key: `${state} ${group}`, group });
+  }
+  await until('three jobs per state', () => states.every((state) => jobs.list(state).length === 3));
+  for (const state of states) {
+    const [job, ...others] = jobs.list(state, { group: 'b' });
+    assert.equal(
+      [job.key, job.group, jobs.get(job.key)?.group, others],
+      [`${state} b`, 'b', 'b', []],
+    );
+    assert.not.ok('group' in jobs.get(`${state} undefined`)!);
+    assert.equal(jobs.list(state, { group: 'c' }), []);
+    for (const group of [undefined, null])
+      assert.equal(jobs.list(state, { group: group as undefined }), jobs.list(state));
+  }
+  await jobs.add('first', { key: 'a', group: 'b', priority: 1, everyMs: KEPT.keepMs });
+  await jobs.add('last', { group: 'b', priority: -1 });
+  const page = jobs.list('waiting', { group: 'b', offset: 2, limit: 1 });
+  assert.equal([page.length, page[0].data], [1, 'last']);
+});
+
 test('list() accepts any value as its offset', async () => {
   const { jobs } = await setUp();
   for (const data of [0, 1, 2]) await jobs.add(data);

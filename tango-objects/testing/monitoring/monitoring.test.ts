@@ -420,25 +420,31 @@ cases('the dashboard shows data only at its secret URL, and escapes markup', asy
   assert.not.match(`${inspect(dashboard)}${JSON.stringify(dashboard)}`, secret);
 });
 
-cases('the dashboard shows a pause, and the progress of a job at its secret URL', async () => {
-  const tango = await logs.open();
-  const jobs = await tango.jobs('jobs');
-  await jobs.add(0);
-  const stop = new AbortController();
-  const { url, dataUrl } = await tango.dashboard();
-  let page = '';
-  await jobs.work(
-    async (job) => {
-      stop.abort();
-      await Promise.all([job.progress(`private ${MARKUP}`), jobs.pause()]);
-      await waitUntilShown(dataUrl, /jobs paused .*running, attempt 1, progress .?.*private/);
-      page = (await fetched(url)).text + (await fetched(dataUrl)).text.replace(/private/g, '');
-    },
-    { signal: stop.signal },
-  );
-  assert.match(page, 'paused');
-  assert.not.match(page, /private|<img/);
-});
+cases(
+  'the dashboard shows a pause, and the group and progress of a job at its secret URL',
+  async () => {
+    const tango = await logs.open();
+    const jobs = await tango.jobs('jobs');
+    await jobs.add(0, { group: `private ${MARKUP}` });
+    const stop = new AbortController();
+    const { url, dataUrl } = await tango.dashboard();
+    let page = '';
+    await jobs.work(
+      async (job) => {
+        stop.abort();
+        await Promise.all([job.progress(`private ${MARKUP}`), jobs.pause()]);
+        await waitUntilShown(
+          dataUrl,
+          /paused .*running, group .*private.*attempt 1, progress .*private/,
+        );
+        page = (await fetched(url)).text + (await fetched(dataUrl)).text.replace(/private/g, '');
+      },
+      { signal: stop.signal },
+    );
+    assert.match(page, 'paused');
+    assert.not.match(page, /private|<img/);
+  },
+);
 
 cases('the dashboard paginates the entries of a map, and searches keys', async () => {
   const tango = await logs.open();

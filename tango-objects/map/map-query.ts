@@ -1,0 +1,94 @@
+/** The options that only reads have, `equals` and `after`, and the cursor for a range that may use them. */
+import { checkKeys, invalid } from '../../common/arguments.ts';
+import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
+import { compareKeys, normalizeIndexValue, normalizeKey } from '../collections/key-order.ts';
+import {
+  BOUNDS,
+  checkRange,
+  FULL_RANGE,
+  type IndexRangeOptions,
+  type IndexValueOptions,
+  type KeyRange,
+  RANGE_OPTIONS,
+} from '../collections/key-range.ts';
+import { isRanked, type QueryCursor } from '../collections/ranked-cursor.ts';
+import type { VersionedEntries } from '../collections/versioned-entries.ts';
+import { hasSeveralEncodings, orderedValue } from '../indexes/index-values.ts';
+import type { KeyIndexes } from '../indexes/key-indexes.ts';
+
+type QueryOptions = KeyRange & Pick<IndexRangeOptions, 'equals' | 'after'>;
+
+/** Validated options, in which `equals` has become a pair of bounds. */
+export interface Query extends Omit<QueryOptions, 'equals'> {
+  /** The encoding of `equals`, if the bounds also admit values that find() distinguishes from it. */
+  readonly exactly?: ObjectKey | undefined;
+}
+
+const QUERY_OPTIONS = [...RANGE_OPTIONS, 'equals', 'after'];
+
+/** Validates the options of range(), count() or keys(). Throws ERR_INVALID_ARGUMENT. */
+export function checkQuery(what: string, options: QueryOptions = FULL_RANGE): Query {
+  let query: Query = checkRange(what, options, QUERY_OPTIONS);
+  if (has(options, 'equals')) query = withEquals(query, options.equals);
+  const { after } = options;
+  if (after === undefined || !has(options, 'after')) return query;
+  if (query.index === undefined) throw invalid('after', after, 'used with index; for keys, use gt');
+  if (after?.value === undefined || after.key === undefined)
+    throw invalid('after', after, '{ value, key }, with the index value and the key of a row');
+  checkKeys('after', after, ['value', 'key']);
+  const row = { value: normalizeIndexValue(after.value), key: normalizeKey(after.key) };
+  return { ...query, after: row };
+}
+
+/** Whether the options select one index value and nothing else, which keys() can pass to find(). */
+export function selectsValue(options: unknown): options is IndexValueOptions {
+  if (typeof options !== 'object' || options === null || !has(options, 'equals')) return false;
+  checkKeys('keys', options, QUERY_OPTIONS);
+  const isOther = (name: string): boolean => name !== 'index' && name !== 'equals';
+  return !QUERY_OPTIONS.some((name) => isOther(name) && Reflect.get(options, name) !== undefined);
+}
+
+/**
+ * Returns a cursor on the map's entries, or on the index that `query` names.
+ *
+ * @param outlivesChanges Whether the cursor may be used after the map has changed. If so, it reads a
+ * copy-on-write snapshot of the tree.
+ */
+export function queryCursor<K, V>(
+  entries: VersionedEntries<K, unknown>,
+  indexes: () => KeyIndexes<K, V>,
+  query: Query,
+  outlivesChanges: boolean,
+): QueryCursor<K, unknown> {
+  const { index, after } = query;
+  if (index === undefined) {
+    if (isRanked(entries)) return entries.rangeCursor(query, outlivesChanges);
+    throw invalid('index', index, 'the name of an index: only a sorted map has ranges of keys');
+  }
+  if (after !== undefined && !isRanked(entries)) {
+    const why = 'other maps keep ties in insertion order, where a deleted key has no place';
+    throw invalid('after', after, `used with tango.sortedMap(), because ${why}`);
+  }
+  const cursor = indexes().byName(index, 'cursor').cursor(query, outlivesChanges);
+  if (after !== undefined) cursor.startAfter(after.value, (key) => compareKeys(key, after.key));
+  return cursor;
+}
+
+function withEquals(range: KeyRange, equals: unknown): Query {
+  if (range.index === undefined) throw invalid('index', undefined, 'given together with equals');
+  const bound = BOUNDS.find((name) => range[name] !== undefined);
+  if (bound !== undefined) throw invalid(bound, range[bound], 'undefined when equals is given');
+  if (equals === undefined) return { ...range, limit: 0 };
+  const encoded = encodeKey(equals);
+  const value = orderedValue(encoded);
+  if (value === undefined)
+    throw invalid('equals', equals, 'a value that can be sorted; use find()');
+  const exactly = hasSeveralEncodings(value) ? encoded : undefined;
+  return { ...range, gte: value, lte: value, exactly };
+}
+
+/** An option may be inherited, but a method of the options' class is not an option. */
+function has(options: object, name: string): boolean {
+  if (!(name in options)) return false;
+  return Object.hasOwn(options, name) || typeof Reflect.get(options, name) !== 'function';
+}
