@@ -44,8 +44,10 @@ export function checkQuery(what: string, options: QueryOptions = FULL_RANGE): Qu
 export function selectsValue(options: unknown): options is IndexValueOptions {
   if (typeof options !== 'object' || options === null || !has(options, 'equals')) return false;
   checkKeys('keys', options, QUERY_OPTIONS);
-  const isOther = (name: string): boolean => name !== 'index' && name !== 'equals';
-  return !QUERY_OPTIONS.some((name) => isOther(name) && Reflect.get(options, name) !== undefined);
+  const { gte, gt, lte, lt, prefix, reverse, offset, limit, after } = options as QueryOptions;
+  return [gte, gt, lte, lt, prefix, reverse, offset, limit, after].every(
+    (one) => one === undefined,
+  );
 }
 
 /**
