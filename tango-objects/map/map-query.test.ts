@@ -296,7 +296,7 @@ test('rejects invalid options, and says why', async () => {
       kind === 'sorted map' ? [] : [[{ index, after }, /sortedMap.*insertion/]];
     for (const [options, message] of [...mistakes, ...own])
       for (const method of ['range', 'count', 'keys'] as const)
-        throws(() => map[method](options as never), { ...INVALID, message });
+        throws(() => Reflect.apply(map[method], map, [options]), { ...INVALID, message });
     deepEqual([...map.keys({ index, after: undefined })], [1]);
     for (const options of [{ equals: 1 }, { equals: undefined }, { after }, { after: undefined }]) {
       await rejects(Reflect.apply(map.clear, map, [options]), INVALID);
