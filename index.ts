@@ -44,7 +44,11 @@ export type {
 export type { SessionId } from './runtime/objects/sessions/own-session.ts';
 export type { VacuumResult } from './runtime/objects/trims/vacuum.ts';
 export type { AttachOptions } from './runtime/open.ts';
-export type { MigrateOptions, UntilOptions } from './runtime/options/call-options.ts';
+export type {
+  BackupOptions,
+  MigrateOptions,
+  UntilOptions,
+} from './runtime/options/call-options.ts';
 export type { OpenOptions } from './runtime/options/open-options.ts';
 export type { ProjectionChange } from './runtime/recovery/projection-change.ts';
 export type { ServedBy } from './runtime/served-by.ts';

@@ -20,7 +20,11 @@ export interface ReadOnlyOptions {
   readonly mayRepeat?: () => boolean;
 }
 
-export type UseStore<T> = (snapshot: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>;
+export interface UseStore<T> {
+  (snapshot: Snapshot, tango: Tango, store: ReadOnlyStore): Promise<T>;
+  /** If set, `tango` behaves as with `open({ readOnly: true, cacheBytes })`. */
+  readonly cacheBytes?: number;
+}
 
 /**
  * Calls `use` with a snapshot of the store's latest state. A closed store is read in place, and an open
@@ -79,15 +83,14 @@ export function reportReads(report: ReportProgress | undefined): (bytes: number)
 }
 
 async function readStore<T>(store: ReadOnlyStore, use: UseStore<T>): Promise<T> {
-  await using tango = await openReadOnly(store);
-  const snapshot = await tango.at(tango.log.tailSync());
-  assert(snapshot instanceof Snapshot, 'a log has snapshots');
-  return await use(snapshot, tango, store);
-}
-
-async function openReadOnly(store: ReadOnlyStore): Promise<Tango> {
   const { entryBytesMax, backpointers } = store.shape;
   const units = { storageUnits: 1, spareUnits: 0, replicas: 1 };
   const options = { ...units, entryBytesMax, backpointers, compaction: false };
-  return openWith(Tango, new StoreReaderBackend(store, options));
+  const reading = use.cacheBytes
+    ? { readOnly: { modifiedMs: store.modifiedMs }, cacheBytes: use.cacheBytes }
+    : undefined;
+  await using tango = await openWith(Tango, new StoreReaderBackend(store, options, reading));
+  const snapshot = await tango.at(tango.log.tailSync());
+  assert(snapshot instanceof Snapshot, 'a log has snapshots');
+  return await use(snapshot, tango, store);
 }

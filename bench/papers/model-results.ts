@@ -1,11 +1,11 @@
 /** Computes the model's values, and compares them with the values in the papers. */
 
 import { setImmediate } from 'node:timers/promises';
+import type { Cell } from '../../common/text/csv.ts';
 import { count } from '../../common/text/numbers.ts';
 import { textTable } from '../../common/text/table.ts';
 import { spreadOf } from '../harness/measure.ts';
 import { showMetric } from '../report/words.ts';
-import { csv } from '../sweep/results-folder.ts';
 import { withItemProgress } from '../sweep/sweep-output.ts';
 import { isGiven, type ModelParameters, ORIGINS } from './model/parameters.ts';
 import type { Model, PaperExperiment, PaperSeries } from './paper-experiment.ts';
@@ -186,8 +186,8 @@ export function formatModel({ load, parameters }: Model, results: readonly Model
   ].join('\n\n');
 }
 
-/** Formats the values as RFC 4180 CSV, like results.csv. */
-export function modelCsv(experiment: string, results: readonly ModelResult[]): string {
+/** Returns the rows of model.csv. */
+export function modelRows(experiment: string, results: readonly ModelResult[]): Cell[][] {
   const heads = ['experiment', 'series', 'x_name', 'x', 'y_name', 'paper', 'model', 'given'];
   const rows = results.map((one) => [
     experiment,
@@ -199,5 +199,5 @@ export function modelCsv(experiment: string, results: readonly ModelResult[]): s
     one.model,
     one.isGiven ? 'yes' : '',
   ]);
-  return csv([heads, ...rows]);
+  return [heads, ...rows];
 }

@@ -2,12 +2,19 @@ import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { CsvWriter } from '../../common/text/csv.ts';
 import { UsageError } from '../../common/text/option-values.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory, thrownBy } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { findExperiment } from '../experiments/experiments.ts';
-import { describeFit, type ModelResult, modelCsv, modelTable, planModel } from './model-results.ts';
+import {
+  describeFit,
+  type ModelResult,
+  modelRows,
+  modelTable,
+  planModel,
+} from './model-results.ts';
 import { paperExperiment, paperExperiments, paperValues } from './paper-experiments.ts';
 import { pointsOf, runPaper } from './run-paper.ts';
 
@@ -110,7 +117,10 @@ papers('summarizes deviations of the model in both directions', () => {
   };
   const figures = [figure(1, 100), figure(2, 300), figure(3, 20), figure(4, 120)];
   assert.match(describeFit(figures), /^a, b +1\.10 +0\.20 +3 clients +4 points$/m);
-  assert.match(modelCsv('T1', figures), '\r\nT1,"a, b",clients,1,rate_per_s,100,100,\r\n');
+  assert.match(
+    new CsvWriter().format(modelRows('T1', figures)),
+    '\r\nT1,"a, b",clients,1,rate_per_s,100,100,\r\n',
+  );
 
   const given = figures.map((one) => ({ ...one, isGiven: one.x > 1 }));
   assert.match(describeFit(given), /^a, b +1\.00 +1\.00 +1 client +1 point$/m);

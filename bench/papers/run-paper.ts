@@ -22,7 +22,7 @@ import {
 } from '../sweep/sweep.ts';
 import { type CommonFlags, DEFAULT_TRIALS, type Point, QUICK_TRIALS } from '../sweep/trial.ts';
 import { pointOf } from '../workloads/workload.ts';
-import { computeModel, firstAndLast, formatModel, modelCsv, planModel } from './model-results.ts';
+import { computeModel, firstAndLast, formatModel, modelRows, planModel } from './model-results.ts';
 import type { PaperExperiment } from './paper-experiment.ts';
 import { paperExperiment, paperValues } from './paper-experiments.ts';
 
@@ -48,10 +48,10 @@ export async function runPaper(
   context: SweepContext = {},
 ): Promise<number> {
   const { print = console.log } = context;
-  const { out, quick = false } = options;
+  const { out, quick = false, escapeFormulas } = options;
   const experiment = paperExperiment(name);
   const plan = await planOf(experiment, options);
-  const folder = out === undefined ? undefined : await ResultsFolder.create(out);
+  const folder = out === undefined ? undefined : await ResultsFolder.create(out, escapeFormulas);
   print(
     `${experiment.name}: ${experiment.title}\nThe paper: ${experiment.paper}\nHere: ${experiment.here}`,
   );
@@ -64,7 +64,7 @@ export async function runPaper(
   const model = await computeModel(planModel(experiment, quick));
   if (experiment.model) {
     print(formatModel(experiment.model, model));
-    await folder?.replace('model.csv', modelCsv(experiment.name, model));
+    await folder?.replace('model.csv', folder.csv.format(modelRows(experiment.name, model)));
   }
 
   const published = paperValues.filter((series) => series.experiment === experiment.name);

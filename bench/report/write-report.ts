@@ -9,7 +9,7 @@ import { humanise } from '../../common/text/numbers.ts';
 import { listDetails, listParameters } from '../harness/result-table.ts';
 import type { Constant } from '../papers/paper-experiment.ts';
 import { type MeasuredRun, metricNames, summarizeRun } from '../sweep/measured-run.ts';
-import { csv, type ResultsFolder, TARGET_COLUMN } from '../sweep/results-folder.ts';
+import { type ResultsFolder, TARGET_COLUMN } from '../sweep/results-folder.ts';
 import type { RunFile } from '../sweep/run-file.ts';
 import { fixedValues, knobValue } from '../sweep/trial.ts';
 import { summarizeWarmUp } from '../sweep/warm-up-text.ts';
@@ -61,7 +61,7 @@ ${headerHtml(run, paper)}
 <noscript><p class="warning">The charts need JavaScript. The tables list all measured results.</p></noscript>
 ${sections.map(sectionHtml)}
 ${paper?.experiment.constants && constantsTable(paper.experiment.constants())}
-${file.points.length > 0 && pointsTable(run)}
+${file.points.length > 0 && pointsTable(run, folder)}
 ${paper?.experiments.map(resultsTable)}
 </main>
 <script>${new Html(script)}</script>
@@ -165,7 +165,7 @@ function cell(text: string | number, small = '', value: string | number = ''): H
 }
 
 /** Lists the points that have a successful trial, with a link that downloads them as CSV. */
-function pointsTable(run: MeasuredRun): Html {
+function pointsTable(run: MeasuredRun, folder: ResultsFolder): Html {
   if (run.points.length === 0) return html`<p>No trial finished, so there are no results.</p>`;
   const knobs = run.varying.map(({ name }) => name);
   const names = metricNames(run);
@@ -191,13 +191,13 @@ function pointsTable(run: MeasuredRun): Html {
     run.file.repeats === 1
       ? 'Each point was measured once.'
       : 'Each cell shows the median of the repeats, with their minimum and maximum below it.';
-  const url = `data:text/csv;charset=utf-8,${encodeURIComponent(pointsCsv(run))}`;
+  const url = `data:text/csv;charset=utf-8,${encodeURIComponent(pointsCsv(run, folder))}`;
   const link = html`<a download="points.csv" href="${url}">Download as CSV</a>`;
   return section('points', 'All points', link, table(caption, buttons, rows));
 }
 
 /** Returns CSV with the knobs, three columns per metric (`_median`, `_min`, `_max`), and the target. */
-function pointsCsv(run: MeasuredRun): string {
+function pointsCsv(run: MeasuredRun, { csv }: ResultsFolder): string {
   const knobs = [...new Set(run.points.flatMap(({ point }) => Object.keys(point.knobs)))];
   const columns = metricNames(run).flatMap((name) =>
     (['median', 'min', 'max'] as const).map((part) => ({ name, part })),
@@ -209,16 +209,8 @@ function pointsCsv(run: MeasuredRun): string {
     ...columns.map(({ name, part }) => metrics[name]?.[part]),
     point.rate,
   ]);
-  return csv([
-    [
-      'workload',
-      ...knobs,
-      'repeats',
-      ...columns.map(({ name, part }) => `${name}_${part}`),
-      TARGET_COLUMN,
-    ],
-    ...rows,
-  ]);
+  const metricHeads = columns.map(({ name, part }) => `${name}_${part}`);
+  return csv.format([['workload', ...knobs, 'repeats', ...metricHeads, TARGET_COLUMN], ...rows]);
 }
 
 /** Lists the results and notes of one experiment. */

@@ -9,8 +9,8 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
+import { freePorts } from '../../runtime/cluster/local-etcd.ts';
 import { startServer } from './managed-server.ts';
 import { childOf, DATA, initialPaths, type NodeAccess, nodeOf } from './node-calls.ts';
 import { isPeerInstalled, loadPeer, peersFolder } from './peer-packages.ts';
@@ -89,7 +89,7 @@ export function findZooKeeper(): { readonly jars: string } | { readonly missing:
 
 /** Starts a server with its data under `parent`. `isSynced` makes it fsync its transaction log. */
 export async function startZooKeeper(jarFolder: string, parent: string, isSynced: boolean) {
-  const port = await freePort();
+  const [port] = await freePorts(1);
   const folder = mkdtempSync(join(parent, 'tangolog-zookeeper-'));
   const settings = [
     `dataDir=${join(folder, 'data')}`,
@@ -112,15 +112,6 @@ export async function startZooKeeper(jarFolder: string, parent: string, isSynced
     readyReply: 'Zookeeper version',
   });
   return { ...server, port };
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, ADDRESS);
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, 'close');
-  return port;
 }
 
 export async function openZooKeeper({ serverPort }: ZooKeeperLocation, kind: Kind): Promise<Store> {

@@ -13,6 +13,7 @@
 import { access, constants, mkdir, readdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeFromCompressedBase64 } from 'hdr-histogram-js';
+import { type Cell, CsvWriter } from '../../common/text/csv.ts';
 import { UsageError } from '../../common/text/option-values.ts';
 import { makeFolder } from '../../runtime/store/files/disk-folder.ts';
 import type { RunFile, RunTrial } from './run-file.ts';
@@ -27,13 +28,15 @@ const NS_PER_US = 1000;
 
 export class ResultsFolder {
   readonly path: string;
+  readonly csv: CsvWriter;
 
-  private constructor(path: string) {
+  private constructor(path: string, escapesFormulas?: boolean) {
     this.path = path;
+    this.csv = new CsvWriter(escapesFormulas);
   }
 
   /** Creates the folder. Throws a UsageError if it is not empty or cannot be created. */
-  static async create(path: string): Promise<ResultsFolder> {
+  static async create(path: string, escapesFormulas?: boolean): Promise<ResultsFolder> {
     let isEmpty: boolean;
     try {
       makeFolder(path);
@@ -43,7 +46,7 @@ export class ResultsFolder {
       throw new UsageError(`--out must be a writable folder: ${(error as Error).message}`);
     }
     if (!isEmpty) throw new UsageError(`--out must be a new or an empty folder: --out=${path}`);
-    return new ResultsFolder(path);
+    return new ResultsFolder(path, escapesFormulas);
   }
 
   /** Writes the histograms of a trial. Resolves to their paths relative to the folder, by histogram name. */
@@ -63,9 +66,9 @@ export class ResultsFolder {
 
   /** Rewrites the files that describe the run. */
   async write(run: RunFile): Promise<void> {
-    const timeline = timelineCsv(run.trials);
-    if (timeline !== undefined) await this.replace('timeline.csv', timeline);
-    await this.replace('results.csv', resultsCsv(run));
+    const timeline = timelineRows(run.trials);
+    if (timeline.length > 1) await this.replace('timeline.csv', this.csv.format(timeline));
+    await this.replace('results.csv', this.csv.format(resultRows(run)));
     await this.replace('run.json', `${JSON.stringify(run, null, 2)}\n`);
   }
 
@@ -82,10 +85,8 @@ function percentilesOf(encoded: string): string {
   return histogram.outputPercentileDistribution(TICKS_PER_HALF_DISTANCE, NS_PER_US);
 }
 
-type Cell = string | number | undefined;
-
-/** Returns the text of results.csv. Knobs are named in snake case, and a failed trial has no metrics. */
-function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): string {
+/** Returns the rows of results.csv. Knobs are named in snake case, and a failed trial has no metrics. */
+function resultRows({ points, trials }: Pick<RunFile, 'points' | 'trials'>): Cell[][] {
   const knobs = namesOf(points.map((point) => point.knobs));
   const metrics = namesOf(trials.map((trial) => trial.figures));
   const columns = knobs.map((name) =>
@@ -102,7 +103,7 @@ function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): str
     'is_still_rising',
     'warmed_up_ms',
   ];
-  return csv([
+  return [
     heads,
     ...trials.map(({ point, repeat, figures, otherLoad, warmUp }) => [
       points[point].workload,
@@ -115,16 +116,14 @@ function resultsCsv({ points, trials }: Pick<RunFile, 'points' | 'trials'>): str
       warmUp?.rule === 'steady' ? Number(warmUp.isRising) : undefined,
       warmUp?.ms,
     ]),
-  ]);
+  ];
 }
 
-/** Returns the text of timeline.csv, or undefined if no trial has a timeline. */
-function timelineCsv(trials: readonly RunTrial[]): string | undefined {
+function timelineRows(trials: readonly RunTrial[]): Cell[][] {
   const rows = trials.flatMap(({ point, repeat, timeline = [] }) =>
     timeline.map(({ ms, operations, event }) => [point, repeat, ms, operations, event]),
   );
-  if (rows.length === 0) return undefined;
-  return csv([['point', 'repeat', 'end_ms', 'operations', 'event'], ...rows]);
+  return [['point', 'repeat', 'end_ms', 'operations', 'event'], ...rows];
 }
 
 /**
@@ -142,15 +141,4 @@ export function namesOf(records: readonly object[]): string[] {
     }
   }
   return names;
-}
-
-/** Formats rows as RFC 4180 CSV. Missing values and non-finite numbers become empty cells. */
-export function csv(rows: readonly (readonly Cell[])[]): string {
-  return rows.map((row) => `${row.map(cellText).join(',')}\r\n`).join('');
-}
-
-function cellText(cell: Cell): string {
-  if (cell === undefined || (typeof cell === 'number' && !Number.isFinite(cell))) return '';
-  const text = String(cell);
-  return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

@@ -4,6 +4,7 @@
  */
 
 import { Command, Option } from 'commander';
+import { NO_ESCAPE_FLAG } from '../../common/text/csv.ts';
 import {
   type Bounds,
   bytesOption,
@@ -43,7 +44,7 @@ const PAPERS: readonly string[] = [
 
 const HELP: ReadonlySet<string> = new Set(['--help', '-h']);
 /** The options that have no value. */
-const SWITCHES: ReadonlySet<string> = new Set(['--list', '--quick', '--full', ...HELP]);
+const SWITCHES = new Set(['--list', '--quick', '--full', NO_ESCAPE_FLAG[0], ...HELP]);
 /**
  * The options of experiments. If a name belongs to both a workload and an experiment, the experiment runs
  * unless an option outside this set is given.
@@ -157,10 +158,10 @@ function workloadCommand(
   return command.action(async (_name: string, flags: CommonFlags) => {
     const { points, remarks } = await selectPoints(workload, command);
     for (const remark of remarks) console.error(remark);
-    const { seed, out } = flags;
+    const { seed, out, escapeFormulas } = flags;
     const defaults = flags.quick ? QUICK_TRIALS : DEFAULT_TRIALS;
     const { ResultsFolder } = await import('./results-folder.ts');
-    const folder = out === undefined ? undefined : await ResultsFolder.create(out);
+    const folder = out === undefined ? undefined : await ResultsFolder.create(out, escapeFormulas);
     const { runSweep } = await import('./sweep.ts');
     const sweep = {
       points,
@@ -240,6 +241,7 @@ function addCommonOptions(command: Command): Command {
       integerOption('--seed', SEED),
     )
     .option('--out <folder>', 'a new folder for results.csv, run.json, histograms and report.html')
+    .option(...NO_ESCAPE_FLAG)
     .option('--quick', 'a smoke test with one very short trial per point');
 }
 

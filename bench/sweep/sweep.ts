@@ -106,6 +106,7 @@ export async function runSweep(
         exitCode = EXIT_FAILED;
         progress.write(`Could not write report.html: ${error.message}\n`);
       });
+      if (folder.csv.note) progress.write(`note: ${folder.csv.note}\n`);
       print(`\nwritten to ${folder.path}`);
     }
     return { exitCode: stop.aborted ? EXIT_INTERRUPTED : exitCode, run };

@@ -160,6 +160,7 @@ export interface CommonFlags {
   readonly seconds?: number;
   readonly repeat?: number;
   readonly out?: string;
+  readonly escapeFormulas?: boolean;
   readonly quick?: boolean;
   readonly seed?: number;
 }

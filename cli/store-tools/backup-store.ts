@@ -2,6 +2,7 @@
 import { join, resolve } from 'node:path';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import { reportReads } from '../../runtime/read-only-log.ts';
+import { inNewDirectory } from '../../runtime/store/backup.ts';
 import { type Ownership, ownershipOfCopy } from '../../runtime/store/files/file-ownership.ts';
 import { type OpenFile, STORE_NAME } from '../../runtime/store/files/file-system.ts';
 import {
@@ -10,12 +11,8 @@ import {
   removeTemporaryStore,
 } from '../../runtime/store/format/store-file.ts';
 import type { StoreContents } from '../../runtime/store/format/store-scanner.ts';
-import {
-  acquireDirectory,
-  checkHasNoStore,
-  directoryError,
-} from '../../runtime/store/locks/store-directory.ts';
-import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
+import { checkHasNoStore } from '../../runtime/store/locks/store-directory.ts';
+import { openForReading, ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 
 /**
  * Writes a backup of the store in `directory` to the directory `to`, and resolves to a description of
@@ -34,6 +31,14 @@ export async function backUpStore(
   return (await store.mayHaveChanged()) ? { ...source, cutBytes: 0 } : source;
 }
 
+/** Like backUpStore(), but omits the history. An open store is read through a temporary copy. */
+export async function backUpState(directory: string, to: string): Promise<void> {
+  openForReading(resolve(directory)).close();
+  const { open } = await import('../../tango-objects/tango.ts');
+  await using tango = await open({ directory, readOnly: true });
+  await tango.backup(to, { history: false });
+}
+
 /**
  * Calls `write` with an empty file, and then installs that file as the store of the directory `to`. If it
  * fails, it leaves no store there. Rejects with ERR_INVALID_ARGUMENT if `to` already contains a store,
@@ -46,9 +51,7 @@ export async function writeNewStore<T>(
 ): Promise<T> {
   // Check BEFORE locking, which writes to the directory: the arguments may be swapped or equal.
   checkHasNoStore(resolve(to));
-  const { path, lock, folder } = await acquireDirectory(to, 'backup');
-  try {
-    checkHasNoStore(path);
+  return await inNewDirectory(to, async ({ folder }) => {
     const file = folder.create(NEW_NAME, ownership);
     try {
       const result = await write(file);
@@ -59,9 +62,5 @@ export async function writeNewStore<T>(
       file.close();
       removeTemporaryStore(folder);
     }
-  } catch (error) {
-    throw directoryError(path, error);
-  } finally {
-    await lock.release();
-  }
+  });
 }

@@ -2,6 +2,11 @@
 import type { TangoError, TangoErrorCode } from '../../common/tango-error.ts';
 import { UsageError } from '../../common/text/option-values.ts';
 
+export const DIRECTORY_HELP = 'directory of a store, as given to open({ directory })';
+export const OPENING = 'opening the store';
+export const OPEN_HELP =
+  'The store may be open. It is then read through a temporary copy in TMPDIR, and\n' +
+  'its writers are not blocked.';
 export const EXIT_HELP = 'Exit: 0 success, 1 failure, 2 usage error.';
 
 /** The remedies that a command appends to its error messages. */

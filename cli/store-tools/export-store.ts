@@ -19,7 +19,9 @@ import { isHidden, isLockTable } from '../../tango-objects/monitoring/object-inf
 const CHUNK_LENGTH = 64 * 1024;
 
 export interface Exported {
+  /** The number of objects or, for a single map, of records. */
   readonly objects: number;
+  readonly notes?: readonly string[];
   /** One message for each object that could not be exported. */
   readonly missing: readonly string[];
   /** The number of entries from `log.append`. They belong to no object, and are not exported. */
@@ -35,7 +37,10 @@ export interface Exported {
   };
 }
 
-type Write = (text: string) => Promise<void>;
+export type Write = (text: string) => Promise<void>;
+
+/** @param hasEndMarker Whether to write the last line, which shows that an export is complete. */
+export type Exporter = (write: Write, hasEndMarker: boolean) => UseStore<Exported>;
 
 /**
  * Exports the store, calling `write` with complete lines. If the store is too damaged to open, the objects
@@ -46,6 +51,7 @@ export async function exportStore(
   directory: string,
   write: Write,
   report?: ReportProgress,
+  exporter: Exporter = storeExporter(report),
 ): Promise<Exported> {
   let hasWritten = false;
   const noticingWrite: Write = (text) => {
@@ -54,18 +60,38 @@ export async function exportStore(
   };
   try {
     const options = { report, mayRepeat: () => !hasWritten };
-    return await withReadOnlyStore(directory, exportTo(noticingWrite, report), options);
+    return await withReadOnlyStore(directory, exporter(noticingWrite, true), options);
   } catch (error) {
     if (!isDamage(error) || hasWritten) throw error;
-    return await exportDamaged(directory, error, write, report);
+    return await exportDamaged(directory, error, exporter.bind(undefined, write), report);
   }
+}
+
+/** Writes the lines in chunks, and resolves to the rest, which includes the last line. */
+export async function writeLines(
+  lines: Iterable<string> | AsyncIterable<string>,
+  write: Write,
+  report?: ReportProgress,
+): Promise<string> {
+  let [chunk, written] = ['', 0];
+  for await (const line of lines) {
+    // Flush BEFORE concatenating: two lines together may exceed the maximum string length.
+    if (chunk.length + line.length > CHUNK_LENGTH) {
+      await write(chunk);
+      chunk = '';
+      report?.(() => `exported ${count(written, 'line')}`);
+    }
+    written++;
+    chunk += line;
+  }
+  return chunk;
 }
 
 /** Throws `error` if the objects are known to have lost data. */
 async function exportDamaged(
   directory: string,
   error: TangoError,
-  write: Write,
+  exporter: (hasEndMarker: boolean) => UseStore<Exported>,
   report?: ReportProgress,
 ): Promise<Exported> {
   const { salvageStore } = await import('./recover/recover-store.ts');
@@ -84,17 +110,15 @@ async function exportDamaged(
     const statuses = [found.names, ...found.objects.map(({ status }) => status)];
     if (statuses.includes('damaged')) throw error;
     const doubts = describeObjects(found);
-    const use = exportTo(write, report, doubts.length === 0);
-    const exported = await withStoreFile(file, { report }, use);
+    const exported = await withStoreFile(file, { report }, exporter(doubts.length === 0));
     return { ...exported, damage: { error, details: describeDamage(found), doubts } };
   } finally {
     file.close();
   }
 }
 
-/** @param hasEndMarker Whether to write the last line, which shows that an export is complete. */
-function exportTo(write: Write, report?: ReportProgress, hasEndMarker = true): UseStore<Exported> {
-  return async (snapshot, tango, store) => {
+function storeExporter(report?: ReportProgress): Exporter {
+  return (write, hasEndMarker) => async (snapshot, tango, store) => {
     const { shape } = store;
     const objects = snapshot.named().filter((object) => !isLockTable(object));
     const missing: string[] = [];
@@ -102,21 +126,10 @@ function exportTo(write: Write, report?: ReportProgress, hasEndMarker = true): U
       missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
     };
     const sizes = { ...shape, logBytes: limitOf(shape) };
-    let written = 0;
-    let chunk = '';
-    let last = '';
-    for await (const line of exportLines({ source: snapshot, objects, sizes, onSkipped })) {
-      // Flush BEFORE concatenating: two lines together may exceed the maximum string length.
-      if (chunk.length + line.length > CHUNK_LENGTH) {
-        await write(chunk);
-        chunk = '';
-        report?.(() => `exported ${count(written, 'line')}`);
-      }
-      written++;
-      chunk += last = line;
-    }
+    const lines = exportLines({ source: snapshot, objects, sizes, onSkipped });
+    const rest = await writeLines(lines, write, report);
     const others = await countOtherEntries(tango.log, store);
-    await write(hasEndMarker ? chunk : chunk.slice(0, -last.length));
+    await write(hasEndMarker ? rest : rest.slice(0, rest.lastIndexOf('\n', rest.length - 2) + 1));
     const listed = objects.filter((object) => !isHidden(object));
     return { objects: listed.length - missing.length, missing, ...others };
   };

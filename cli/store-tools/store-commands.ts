@@ -1,25 +1,21 @@
 /** The commands for stores on disk, such as `tangolog inspect`: options, output and exit codes. */
-import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
 import { show } from '../../common/arguments.ts';
 import { count, humanise } from '../../common/text/numbers.ts';
-import { type ReportProgress, withProgress } from '../../common/text/progress.ts';
+import { withProgress } from '../../common/text/progress.ts';
 import {
+  DIRECTORY_HELP,
   directoryOf,
   EXIT_HELP,
-  isStandardStream,
+  OPEN_HELP,
+  OPENING,
   print,
   type Remedies,
   withErrorCode,
 } from './command-parts.ts';
-import type { Exported } from './export-store.ts';
+import { exportCommand } from './export-command.ts';
 import { importCommand } from './import-command.ts';
 
-const DIRECTORY_HELP = 'directory of a store, as given to open({ directory })';
-const OPENING = 'opening the store';
-const OPEN_HELP =
-  'The store may be open. It is then read through a temporary copy in TMPDIR, and\n' +
-  'its writers are not blocked.';
 const SHELL_HELP = `
 Without --read-only, the shell opens the store with processes: true. It joins the
 processes that share the store, and fails if one has it open without that option.
@@ -96,10 +92,15 @@ function backupCommand(): Command {
       'directory for the backup, created if necessary; must not contain a store',
       directoryOf,
     )
+    .option('--no-history', 'copy only the current state; an open store needs space in TMPDIR')
     .addHelpText('after', `\nThe store may be open. Its writers are not blocked.\n${EXIT_HELP}`)
-    .action((directory: string, to: string) =>
+    .action((directory: string, to: string, { history }: { history: boolean }) =>
       withErrorCode(async () => {
-        const { backUpStore } = await import('./backup-store.ts');
+        const { backUpState, backUpStore } = await import('./backup-store.ts');
+        if (!history) {
+          await withProgress('copying the current state', () => backUpState(directory, to));
+          return print(`copied the current state to ${to}`);
+        }
         const { end, cutBytes } = await withProgress(OPENING, (report) =>
           backUpStore(directory, to, report),
         );
@@ -136,76 +137,6 @@ function recoverCommand(onExit: (code: number) => void): Command {
         onExit(1);
       }),
     );
-}
-
-function exportCommand(onExit: (code: number) => void): Command {
-  return new Command('export')
-    .summary('write the objects of a store as JSON')
-    .description('writes all objects of a store on disk as JSON lines, without modifying the store')
-    .argument('<dir>', DIRECTORY_HELP, directoryOf)
-    .argument('[file]', 'output file, written atomically; standard output if omitted or -')
-    .option('--gzip', 'compress the output (implied by a file name that ends in .gz)')
-    .addHelpText(
-      'after',
-      `\n${OPEN_HELP}\nThe format is described in docs/reference/format.md.\n${EXIT_HELP}`,
-    )
-    .action((directory: string, file: string | undefined, { gzip }: { gzip?: boolean }) =>
-      withErrorCode(async () => {
-        const { exportStore } = await import('./export-store.ts');
-        const { exportTarget } = await import('./export-target.ts');
-        const toTarget = exportTarget(directory, isStandardStream(file) ? undefined : file, gzip);
-        const run = (report?: ReportProgress) =>
-          toTarget(async (write) => {
-            const exported = await exportStore(directory, write, report);
-            if (!isStandardStream(file)) checkMayReplace(file, exported);
-            return exported;
-          });
-        // On a terminal, the progress line would overwrite the exported lines.
-        const isOnTerminal = isStandardStream(file) && process.stdout.isTTY;
-        const exported = await (isOnTerminal ? run() : withProgress(OPENING, run));
-        for (const line of exportWarnings(exported)) console.error(line);
-        if (!isStandardStream(file))
-          print(`exported ${count(exported.objects, 'object')} to ${file}`);
-        if (omissionsOf(exported).length > 0) onExit(1);
-      }),
-    );
-}
-
-/** Returns one line for each object that the export lacks, or that may have lost changes. */
-function omissionsOf({ missing, damage }: Exported): string[] {
-  return [...missing.map((message) => `not exported: ${message}`), ...(damage?.doubts ?? [])];
-}
-
-function exportWarnings(exported: Exported): string[] {
-  const { otherEntries, historyDamage, damage } = exported;
-  const lines = omissionsOf(exported);
-  if (otherEntries > 0) {
-    const entries = count(otherEntries, 'entry', 'entries');
-    lines.push(`not exported: ${entries} from log.append, outside any object`);
-  }
-  if (historyDamage !== undefined) {
-    const text = 'entries of log.append were counted only up to damage in older history';
-    lines.push(`warning: ${text}: ${historyDamage.message}`);
-  }
-  if (damage === undefined) return lines;
-  const { error, details, doubts } = damage;
-  const outcome =
-    doubts.length === 0
-      ? 'warning: the objects are complete, but the store cannot be opened'
-      : 'ERR_CORRUPT: the export may lack changes, and has no end marker';
-  return [...lines, ...details.map((line) => `warning: ${line}`), `${outcome}: ${error.message}`];
-}
-
-/** Throws if an incomplete export would replace a file, which may be a complete export. */
-function checkMayReplace(file: string, exported: Exported): void {
-  const lines = omissionsOf(exported);
-  if (lines.length === 0 || !existsSync(file) || !statSync(file).isFile()) return;
-  const text = `an incomplete export does not replace a file: file=${file}; export to a new file`;
-  const { damage } = exported;
-  const last = damage?.doubts.length
-    ? `ERR_CORRUPT: ${text}: ${damage.error.message}`
-    : `ERR_UNSUPPORTED: ${text}`;
-  throw new Error([...lines, last].join('\n'));
 }
 
 function vacuumCommand(onExit: (code: number) => void): Command {

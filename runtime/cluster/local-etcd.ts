@@ -150,7 +150,7 @@ export class EtcdCluster {
 /** Below the ephemeral port range, so that no client socket takes the port of a member that is down. */
 const PORTS = { from: 12_000, to: 32_000 } as const;
 
-async function freePorts(count: number): Promise<number[]> {
+export async function freePorts(count: number): Promise<number[]> {
   const ports = new Set<number>();
   while (ports.size < count) {
     const port = randomInt(PORTS.from, PORTS.to);

@@ -1,5 +1,14 @@
-/** The options of `tango.migrate()` and `tango.until()`. */
+/** The options of `tango.backup()`, `tango.migrate()` and `tango.until()`. */
 import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
+
+/** The options of {@link Tango.backup}. */
+export interface BackupOptions {
+  /**
+   * If false, the backup holds only the current state. The log itself retains its history.
+   * @default `true`
+   */
+  readonly history?: boolean | undefined;
+}
 
 /** The options of {@link Tango.migrate}. */
 export interface MigrateOptions {

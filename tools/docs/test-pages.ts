@@ -3,12 +3,12 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { freePorts } from '../../runtime/cluster/local-etcd.ts';
 import { ETCD_VERSION, EtcdCluster } from '../../runtime/cluster/testing/etcd-cluster.ts';
 import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
@@ -117,7 +117,7 @@ function compile(folder: string): void {
 
 async function run(folder: string, cwd: string, program: Program): Promise<void> {
   const { name, claims, isEndless } = program;
-  const env = { ...process.env, PORT: String(await freePort()) };
+  const env = { ...process.env, PORT: String((await freePorts(1))[0]) };
   const child = spawn(process.execPath, [join(folder, name.replace(/ts$/, 'js'))], { cwd, env });
   let output = '';
   let errors = '';
@@ -139,12 +139,4 @@ async function run(folder: string, cwd: string, program: Program): Promise<void>
   } finally {
     child.kill('SIGKILL');
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  return port;
 }

@@ -134,12 +134,15 @@ export function nameColumns(
   options: RecordOptions,
   note: Note,
 ): string[] {
-  const names = cells.map((cell) => cell.trim());
+  const names = cells.map((cell) => (options.exported ? cell : cell.trim()));
   const used = new Set(names);
   const written = names.map((name, column) => name || defaultName(column, used));
   const chosen = new Set<number>();
   const keyNames = keyNamesIn(written, options);
   for (const name of new Set([...keyNames, ...(options.type?.keys() ?? [])])) {
+    // A path such as `address.since` leads into a JSON cell.
+    if (!used.has(name) && options.type?.get(name.split('.')[0]) === 'json' && name.includes('.'))
+      continue;
     const column = findColumn(written, name, keyNames.includes(name) ? '--key' : '--type');
     if (chosen.has(column))
       throw inputError(`the flags spell one field as ${show(names[column])} and as ${show(name)}`);

@@ -40,7 +40,9 @@ export async function* csvRecords(
   let columns = names && new Columns(names, { ...options, ...dialect }, note);
   let last: Row | undefined;
   for await (const rows of csvRows(skipLines(all, skipped), dialect, headerLine + skipped)) {
-    const filled = rows.filter(({ cells }) => !cells.every(isBlank));
+    // In an exported map, even a row of blank cells is a record.
+    const isRecord = (cells: readonly string[]) => options.exported && cells.join() !== '';
+    const filled = rows.filter(({ cells }) => !cells.every(isBlank) || isRecord(cells));
     if (filled.length === 0) continue;
     columns ??= columnsOf(filled.shift()!, { ...options, ...dialect }, note);
     if (last === undefined && isOutlier(filled, options.null ?? []))
@@ -109,7 +111,7 @@ class Columns {
   #fieldsOf(row: readonly string[]): Fields {
     this.#check(row);
     const cells = this.#options.trim ? row.map((cell) => cell.trim()) : row;
-    this.#noteDoubts(row);
+    if (!this.#options.exported) this.#noteDoubts(row);
     const fields = { ...this.#template };
     for (let column = 0; column < cells.length; column++) {
       const name = this.#names[column];
@@ -139,6 +141,7 @@ class Columns {
           : '';
       throw inputError(`${text}; ${remedy}${other}${single}`);
     }
+    if (this.#options.exported) return;
     const remedy = this.#options.fields
       ? 'skip it with --header-line'
       : `remove it; ${NO_HEADER_REMEDY}`;

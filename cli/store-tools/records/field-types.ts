@@ -18,6 +18,7 @@ import { pathRemedy, placeOf } from './record-fields.ts';
 /** What programs and people commonly write for a missing value. */
 export const NULL_LIKE =
   /^(?:[#(<[]?(?:n[/.]?a\.?|na[nt]|null|nil|none|missing|unknown)[!)>\]]?|\\N|[-–—.?:*]{1,3}|0000-00.*)$/i;
+const NOT_FINITE = /^(?:NaN|-?Infinity)$/;
 
 /** Converts the records of one input. */
 export class FieldConverter {
@@ -32,7 +33,8 @@ export class FieldConverter {
     this.#nulls = new Set(options.null);
     this.#isDump = options.unescape === true;
     this.#parsers = {
-      number: (text) => numbers.readNumber(text),
+      number: (text) =>
+        options.exported && NOT_FINITE.test(text) ? Number(text) : numbers.readNumber(text),
       bigint: (text) => numbers.readBigInt(text),
       boolean: parseBoolean,
       date: (text) => dates.read(text),

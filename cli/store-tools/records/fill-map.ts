@@ -31,7 +31,7 @@ export class MapFiller {
     for (let start = 0; start < records.length; start += PENDING_MAX) {
       const [first, batch] = [this.count, records.slice(start, start + PENDING_MAX)];
       const keys = batch.map((record) => this.#register(record));
-      const changes = batch.map((record, index) => this.#map.set(keys[index], storedValue(record)));
+      const changes = batch.map((record, index) => this.#map.set(keys[index], record.value));
       await Promise.all(changes).catch(async () => {
         for (const [index, result] of (await Promise.allSettled(changes)).entries())
           if (result.status === 'rejected') throw this.#atRecord(first + index, result.reason);
@@ -46,7 +46,7 @@ export class MapFiller {
     this.#lines.push(record.line);
     try {
       const key = this.#keys.of(record, this.count);
-      this.#reserve?.(key, storedValue(record));
+      this.#reserve?.(key, record.value);
       return key;
     } catch (error) {
       throw this.#atRecord(this.count - 1, error);
@@ -67,8 +67,4 @@ export class MapFiller {
     const line = this.#lines[index];
     return atLine(line, error, line === this.#lines[index - 1] ? index + 1 : undefined);
   }
-}
-
-function storedValue({ fields, property }: InputRecord): unknown {
-  return property === undefined ? fields : property.value;
 }

@@ -13,6 +13,7 @@ import type { Fill } from './add-map.ts';
 import { MapFiller } from './fill-map.ts';
 import { type RecordInput, readRecords } from './read-records.ts';
 import { atLine, type InputRecord, inputError, type RecordOptions } from './record.ts';
+import { withValue } from './record-fields.ts';
 import { RecordKeys } from './record-keys.ts';
 
 /** Limits the changes before the first checkpoint. In the heap, a short record is several times larger. */
@@ -43,10 +44,11 @@ export async function importRecords(
   const { map: name, key, logBytes, signal, report } = options;
   checkUnreservedName('--map', name);
   const notes = new Set<string>();
-  const batches = readRecords(input, options, (text) => notes.add(text));
+  const note = (text: string): void => void notes.add(text);
+  const batches = readRecords(input, options, note);
   // Read BEFORE opening the store, so that a wrong file or flag does not change the store at all.
   let next = await batches.next();
-  const keys = new RecordKeys(key, next.done ? {} : next.value[0].fields);
+  const keys = new RecordKeys(key, next.done ? {} : next.value[0].fields, options.exported);
   if (!next.done) checkKey(next.value[0], keys);
   if (key === undefined && !options.entries)
     notes.add("without --key, the key is the record's number, from 1");
@@ -54,7 +56,7 @@ export async function importRecords(
     const filler = new MapFiller(map, keys, reserve);
     const describe = (): string => `imported ${count(filler.count, 'record')}`;
     for (; !next.done && !signal?.aborted; next = await batches.next()) {
-      await filler.add(next.value);
+      await filler.add(next.value.map((record) => withValue(record, options, note)));
       report?.(describe);
     }
     if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');

@@ -1,6 +1,16 @@
-/** Finds the field that `--key` or `--type` names, which may be nested in a JSON record. */
+/** Finds the fields that flags name, which may be nested, and selects the fields to store. */
+import { show } from '../../../common/arguments.ts';
 import { namesOf, pathOf } from '../../../tango-objects/indexes/field-paths.ts';
-import { type Fields, showFlag } from './record.ts';
+import {
+  type Fields,
+  type InputRecord,
+  type Note,
+  type RecordOptions,
+  showFlag,
+} from './record.ts';
+
+/** `export --map` appends an underscore to these names, because it needs `key` for the key. */
+export const KEY_FIELD = /^key_*$/;
 
 /** An object or array, and the name of one of its properties. */
 export type Place = readonly [holder: Fields, property: string];
@@ -15,6 +25,23 @@ export function placeOf(fields: Fields, name: string): Place | undefined {
     place = [holder as Fields, step];
   }
   return place;
+}
+
+/** Adds the value to store, by applying `--exported`, `--omit-empty` and `--value` in this order. */
+export function withValue(record: InputRecord, options: RecordOptions, note: Note): InputRecord {
+  const { exported, omitEmpty, value: name } = options;
+  let value = record.property ? record.property.value : record.fields;
+  if (!isObject(value)) return { ...record, value };
+  if (exported || omitEmpty) {
+    const fields = Object.entries(value).flatMap(([field, content]) => {
+      if ((exported && field === 'key') || (omitEmpty && (content ?? '') === '')) return [];
+      return [[exported && KEY_FIELD.test(field) ? field.slice(0, -1) : field, content]];
+    });
+    value = Object.fromEntries(fields);
+  }
+  if (name && Object.hasOwn(value as Fields, name)) value = (value as Fields)[name];
+  else if (name) note(`records without the field ${show(name)} are stored as objects`);
+  return { ...record, value };
 }
 
 /** Suggests the path of the only property of `value`, as in MongoDB's `{"$oid":…}`, or returns ''. */

@@ -25,6 +25,9 @@ export function recordOptions(): Option[] {
       "the key's field, or a,b for an array key (default: the record's number)",
       nameOption('--key', '; list several fields with commas'),
     ),
+    new Option('--exported', 'read a file of export --map').conflicts(['key', 'entries']),
+    option('--value <field>', 'store this field instead of its record', nameOption('--value')),
+    new Option('--omit-empty', 'omit the fields that are empty or null'),
     option(
       '--records <path>',
       'the array of records in a JSON object, such as data.items',
@@ -82,10 +85,10 @@ export function recordFlagsOf(command: Command): RecordFlags | undefined {
     throw new UsageError(`${given.long} needs --map, the name of the new map`);
   }
   if (partial) throw new UsageError('--partial applies only to an export, not with --map');
-  return { ...others, map };
+  return { ...others, map, ...(others.exported && { key: 'key' }) };
 }
 
-function nameOption(
+export function nameOption(
   flag: string,
   remedy = '',
 ): (text: string, previous: string | undefined) => string {
@@ -107,7 +110,7 @@ function addType(text: string, types = new Map<string, FieldType>()): Map<string
   return types.set(field, type);
 }
 
-function fieldsOf(text: string, previous: readonly string[] = []): readonly string[] {
+export function fieldsOf(text: string, previous: readonly string[] = []): readonly string[] {
   const names = [...previous, ...text.split(',').map((name) => name.trim())];
   const given = names.filter(Boolean);
   if (given.length > 0 && new Set(given).size === given.length) return names;

@@ -22,9 +22,12 @@ export function splitKey(key: string): string[] {
 export class RecordKeys {
   /** Empty without `--key`. */
   readonly #names: readonly string[];
+  /** The field `key` of an exported map may hold any key, even an empty string. */
+  readonly #isExported: boolean;
 
   /** @param first The first record, which decides whether `key` names one field or several. */
-  constructor(key: string | undefined, first: Fields) {
+  constructor(key: string | undefined, first: Fields, isExported = false) {
+    this.#isExported = isExported;
     if (key === undefined) this.#names = [];
     else this.#names = placeOf(first, key) ? [key] : splitKey(key);
     if (new Set(this.#names).size < this.#names.length)
@@ -38,6 +41,7 @@ export class RecordKeys {
   /** Throws ERR_INVALID_ARGUMENT if a field of the key is missing, empty or of another type. */
   of({ fields, property }: InputRecord, number: number): unknown {
     const names = this.#names;
+    if (this.#isExported && Object.hasOwn(fields, 'key')) return fields.key;
     if (names.length === 0) return property?.name ?? number;
     if (names.length === 1) return keyField(fields, names[0]);
     return names.map((name) => keyField(fields, name, true));
@@ -73,7 +77,8 @@ function keyField(fields: Fields, name: string, mayBeBoolean = false): unknown {
     );
   }
   if (typeof key === 'string' || typeof key === 'number' || typeof key === 'bigint') return key;
-  if (key instanceof Date || (mayBeBoolean && typeof key === 'boolean')) return key;
-  const text = `the key must be a string, a number, a bigint or a date: ${name}=${show(key)}`;
+  if (key instanceof Date || Array.isArray(key)) return key;
+  if (mayBeBoolean && typeof key === 'boolean') return key;
+  const text = `the key must be a string, a number, a bigint, a date or an array: ${name}=${show(key)}`;
   throw inputError(text + pathRemedy(name, key));
 }

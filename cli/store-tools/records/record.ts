@@ -20,6 +20,8 @@ export interface InputRecord {
   readonly fields: Fields;
   /** With `--entries`, the property that holds the record. Only a value that is an object has fields. */
   readonly property?: { readonly name: string; readonly value: unknown };
+  /** The value to store, which withValue() adds. */
+  readonly value?: unknown;
 }
 
 /** Readers yield the records of a whole chunk, because a promise per record costs as much as parsing it. */
@@ -28,6 +30,9 @@ export type RecordBatches = AsyncGenerator<readonly InputRecord[], void>;
 /** The flags that control how records are read. record-flags.ts describes them. */
 export interface RecordOptions {
   readonly key?: string | undefined;
+  readonly exported?: boolean | undefined;
+  readonly value?: string | undefined;
+  readonly omitEmpty?: boolean | undefined;
   /** The names of the path. */
   readonly records?: readonly string[] | undefined;
   readonly entries?: boolean | undefined;

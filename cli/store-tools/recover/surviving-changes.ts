@@ -6,6 +6,7 @@
  */
 import { CHECKPOINTS_ID, INTERIMS_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { CheckpointTable } from '../../../runtime/objects/base/checkpoint-table.ts';
+import { updatesOf } from '../../../runtime/objects/changes/read-dependencies.ts';
 import { CONFLICT_WINDOW } from '../../../runtime/objects/playback/judge.ts';
 import { lowestOf } from '../../../runtime/objects/records/large-record.ts';
 import type { LogReference } from '../../../runtime/objects/records/log-reference.ts';
@@ -179,10 +180,6 @@ export class SurvivingChanges {
     const count = lost.reduce((sum, { start, end }) => sum + end - start, 0);
     return count > (this.#lastMark >= snapshot ? 0 : 1);
   }
-}
-
-function updatesOf(record: Update | Commit): readonly Update[] {
-  return record.kind === RecordKind.UPDATE ? [record] : record.updates;
 }
 
 /** The position of the last change of each key, within the conflict window. See ReadSet for the rules. */

@@ -90,6 +90,6 @@ export class ReadDependencies {
   }
 }
 
-function updatesOf(record: ObjectRecord): readonly Update[] {
+export function updatesOf(record: ObjectRecord): readonly Update[] {
   return record.kind === RecordKind.UPDATE ? [record] : record.updates;
 }

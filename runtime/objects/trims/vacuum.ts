@@ -187,21 +187,32 @@ class VacuumPass {
 
   /** Throws ERR_UNSUPPORTED if an entry from `log.append` is below `end`. No checkpoint would preserve it. */
   *rejectRawEntries(end: Position): Procedure<void> {
-    const { client } = this.#context;
-    const lookup = new PositionReader(client);
-    const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
-    const isRaw = (position: Position) =>
-      lookup.read(position, ({ kind }) => kind === EntryKind.APPLICATION);
-    const first = Math.max(this.#checkedTo, client.memory.sequencer.trimMark());
-    for (let position = first; position < end; position++) {
-      if (timeSlice.isOver()) yield* timeSlice.next();
-      if (isRaw(position) === 'undecided') yield* fillPosition(client, position);
-      if (isRaw(position) !== true) continue;
+    const position = yield* firstRawEntry(this.#context.client, this.#checkedTo, end);
+    if (position < end) {
       const text = `the log has entries from log.append, which a vacuum would remove: position=${position}`;
       throw new TangoError('ERR_UNSUPPORTED', `${text}; remove them with tango.forget() first`);
     }
     this.#checkedTo = Math.max(this.#checkedTo, end);
   }
+}
+
+/** Returns the position of the first entry from `log.append` in a range, or `end` if there is none. */
+export function* firstRawEntry(
+  client: LogClient,
+  from: Position,
+  end: Position,
+): Procedure<Position> {
+  const lookup = new PositionReader(client);
+  const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
+  const isRaw = (position: Position) =>
+    lookup.read(position, ({ kind }) => kind === EntryKind.APPLICATION);
+  const first = Math.max(from, client.memory.sequencer.trimMark());
+  for (let position = first; position < end; position++) {
+    if (timeSlice.isOver()) yield* timeSlice.next();
+    if (isRaw(position) === 'undecided') yield* fillPosition(client, position);
+    if (isRaw(position) === true) return position;
+  }
+  return end;
 }
 
 /**

@@ -1,0 +1,118 @@
+/** The command `tangolog export`, which writes either all objects or, with `--map`, CSV or JSON records. */
+import { existsSync, statSync } from 'node:fs';
+import { Command } from 'commander';
+import { NO_ESCAPE_FLAG } from '../../common/text/csv.ts';
+import { count } from '../../common/text/numbers.ts';
+import { UsageError, wordOption } from '../../common/text/option-values.ts';
+import { type ReportProgress, withProgress } from '../../common/text/progress.ts';
+import * as parts from './command-parts.ts';
+import type { Exported } from './export-store.ts';
+import type { MapExportOptions } from './records/export-records.ts';
+import { fieldsOf, nameOption } from './records/record-flags.ts';
+
+const EXPORT_HELP = `
+Without --map, the output is for tangolog import (docs/reference/format.md).
+With --map, it is CSV or JSON Lines for other tools (docs/guides/exporting.md):
+
+  tangolog export data users.csv --map users --fields key,name,city
+`;
+const formatOf = wordOption('--format', ['csv', 'jsonl']);
+const OTHER_FORMAT = /^(?:[ct]sv|xls[xm]?|ods|json|xml|ya?ml|html?|sql|sqlite3?|db|parquet|zip)$/;
+
+type ExportFlags = Partial<MapExportOptions> & { readonly gzip?: boolean };
+
+export function exportCommand(onExit: (code: number) => void): Command {
+  return new Command('export')
+    .summary('write a store as JSON lines, or a map as CSV')
+    .description('writes all objects or one map of a store on disk, without modifying the store')
+    .argument('<dir>', parts.DIRECTORY_HELP, parts.directoryOf)
+    .argument('[file]', 'output file, written atomically; standard output if omitted or -')
+    .option('--gzip', 'compress the output (implied by a file name that ends in .gz)')
+    .option('--map <name>', 'write only this map, for other tools', nameOption('--map'))
+    .option('--format <name>', 'csv or jsonl (default: by the file name, or jsonl)', formatOf)
+    .option('--fields <names>', 'the fields to write, in this order: key,name', fieldsOf)
+    .option(...NO_ESCAPE_FLAG)
+    .addHelpText('after', `${EXPORT_HELP}\n${parts.OPEN_HELP}\n${parts.EXIT_HELP}`)
+    .action((directory: string, file: string | undefined, flags: ExportFlags) =>
+      parts.withErrorCode(async () => {
+        if (!(await runExport(directory, file === '-' ? undefined : file, flags))) onExit(1);
+      }),
+    );
+}
+
+/** Resolves to true if the export is complete. */
+async function runExport(directory: string, file: string | undefined, flags: ExportFlags) {
+  const extension = /\.(\w+?)(?:\.gz)?$/.exec(file?.toLowerCase() ?? '.jsonl')?.[1] ?? '';
+  const options = mapOptionsOf(flags, extension);
+  const { exportStore } = await import('./export-store.ts');
+  const { mapExporter } = await import('./records/export-records.ts');
+  const toTarget = (await import('./export-target.ts')).exportTarget(directory, file, flags.gzip);
+  const run = (report?: ReportProgress) =>
+    toTarget(async (write) => {
+      const exporter = options && mapExporter(options, report);
+      const exported = await exportStore(directory, write, report, exporter);
+      if (file !== undefined) checkMayReplace(file, exported);
+      return exported;
+    });
+  // On a terminal, the progress line would overwrite the exported lines.
+  const isOnTerminal = file === undefined && process.stdout.isTTY;
+  const exported = await (isOnTerminal ? run() : withProgress(parts.OPENING, run));
+  const note =
+    "note: despite its name, the file has all objects as JSON lines in tangolog's format";
+  if (!options && OTHER_FORMAT.test(extension))
+    console.error(`${note}; for one map as CSV or plain JSON Lines, use --map NAME`);
+  for (const line of exportWarnings(exported)) console.error(line);
+  const what = count(exported.objects, options ? 'record' : 'object');
+  if (file !== undefined) parts.print(`exported ${what} to ${file}`);
+  return omissionsOf(exported).length === 0;
+}
+
+/** Returns undefined without `--map`. Throws UsageError if the flags are incomplete. */
+function mapOptionsOf(flags: ExportFlags, extension: string): MapExportOptions | undefined {
+  const { map, fields, escapeFormulas, format = extension.replace('ndjson', 'jsonl') } = flags;
+  if (map === undefined) {
+    const flag = flags.format ? '--format' : fields ? '--fields' : NO_ESCAPE_FLAG[0];
+    if (!flags.format && !fields && escapeFormulas) return undefined;
+    throw new UsageError(`${flag} needs --map, the name of the map to export`);
+  }
+  if (format === 'csv' || format === 'jsonl')
+    return { map, format, escapeFormulas, fields: fields?.filter(Boolean) };
+  throw new UsageError('the file name must end in .csv or .jsonl, or --format must be given');
+}
+
+/** Returns one line for each object that the export lacks, or that may have lost changes. */
+function omissionsOf({ missing, damage }: Exported): string[] {
+  return [...missing.map((message) => `not exported: ${message}`), ...(damage?.doubts ?? [])];
+}
+
+function exportWarnings(exported: Exported): string[] {
+  const { otherEntries, historyDamage, damage, notes = [] } = exported;
+  const lines = [...omissionsOf(exported), ...notes.map((text) => `note: ${text}`)];
+  if (otherEntries > 0) {
+    const entries = count(otherEntries, 'entry', 'entries');
+    lines.push(`not exported: ${entries} from log.append, outside any object`);
+  }
+  if (historyDamage !== undefined) {
+    const text = 'entries of log.append were counted only up to damage in older history';
+    lines.push(`warning: ${text}: ${historyDamage.message}`);
+  }
+  if (damage === undefined) return lines;
+  const { error, details, doubts } = damage;
+  const outcome =
+    doubts.length === 0
+      ? 'warning: the objects are complete, but the store cannot be opened'
+      : 'ERR_CORRUPT: the export may lack changes, and has no end marker';
+  return [...lines, ...details.map((line) => `warning: ${line}`), `${outcome}: ${error.message}`];
+}
+
+/** Throws if an incomplete export would replace a file, which may be a complete export. */
+function checkMayReplace(file: string, exported: Exported): void {
+  const lines = omissionsOf(exported);
+  if (lines.length === 0 || !existsSync(file) || !statSync(file).isFile()) return;
+  const text = `an incomplete export does not replace a file: file=${file}; export to a new file`;
+  const { damage } = exported;
+  const last = damage?.doubts.length
+    ? `ERR_CORRUPT: ${text}: ${damage.error.message}`
+    : `ERR_UNSUPPORTED: ${text}`;
+  throw new Error([...lines, last].join('\n'));
+}

@@ -1,0 +1,128 @@
+/** `tangolog export --map`: writes one map as CSV or JSON Lines (docs/guides/exporting.md). */
+import { hint, show } from '../../../common/arguments.ts';
+import { TangoError } from '../../../common/tango-error.ts';
+import { CsvWriter } from '../../../common/text/csv.ts';
+import type { ReportProgress } from '../../../common/text/progress.ts';
+import type { Snapshot } from '../../../runtime/objects/history/history.ts';
+import type { UseStore } from '../../../runtime/read-only-log.ts';
+import type { Tango } from '../../../runtime/tango.ts';
+import { classOfObject } from '../../../tango-objects/export/classes.ts';
+import { ReplicatedMap } from '../../../tango-objects/map/replicated-map.ts';
+import { isHidden } from '../../../tango-objects/monitoring/object-info.ts';
+import { type Exported, type Exporter, type Write, writeLines } from '../export-store.ts';
+import { isRecord, toCell, toJsonObject } from './plain-values.ts';
+import { type Fields, inputError, listFields } from './record.ts';
+import { KEY_FIELD, placeOf } from './record-fields.ts';
+
+/** The most columns that Excel reads. Records that use ids as field names would have one for each id. */
+const COLUMNS_MAX = 16_384;
+/** A large map stays in the file, so that the memory does not depend on its size. */
+const CACHE_BYTES = 2 ** 20;
+
+export interface MapExportOptions {
+  readonly map: string;
+  readonly format: 'csv' | 'jsonl';
+  readonly fields?: readonly string[] | undefined;
+  readonly escapeFormulas?: boolean | undefined;
+}
+
+type Entries = Iterable<readonly [key: unknown, value: unknown]>;
+
+/** Writes the map. Rejects with ERR_NO_OBJECT, ERR_TYPE_MISMATCH or ERR_INVALID_ARGUMENT. */
+export function mapExporter(options: MapExportOptions, report?: ReportProgress): Exporter {
+  const exportTo =
+    (write: Write): UseStore<Exported> =>
+    async (snapshot, tango) => {
+      const [notes, csv] = [new Set<string>(), new CsvWriter(options.escapeFormulas)];
+      const rows = rowsOf(await openMap(snapshot, tango, options.map), notes);
+      if (options.fields) checkNames(rows(), options.fields);
+      const isCsv = options.format === 'csv';
+      const names = options.fields ?? (isCsv ? namesOf(rows()) : undefined);
+      let records = 0;
+      function* lines(): Generator<string> {
+        if (names && isCsv) yield csv.format([names]);
+        for (const row of rows()) {
+          const fields = (names ?? namesOf([row], Infinity)).map((name): [string, unknown] => {
+            const place =
+              options.fields || Object.hasOwn(row, name) ? placeOf(row, name) : undefined;
+            return [name, place?.[0][place[1]]];
+          });
+          if (isCsv) yield csv.format([fields.map(([, value]) => toCell(value, [row]))]);
+          else yield `${toJsonObject(fields, [row])}\n`;
+          records++;
+        }
+      }
+      await write(await writeLines(lines(), write, report));
+      if (csv.note) notes.add(csv.note);
+      return { objects: records, missing: [], otherEntries: 0, notes: [...notes] };
+    };
+  return (write) => Object.assign(exportTo(write), { cacheBytes: CACHE_BYTES });
+}
+
+async function openMap(snapshot: Snapshot, tango: Tango, name: string): Promise<Entries> {
+  const objects = snapshot.named().filter((object) => !isHidden(object));
+  const names = objects.map((one) => one.name);
+  const object = objects[names.indexOf(name)];
+  if (object === undefined) {
+    const remedy = names.length === 0 ? '' : hint(name, names);
+    throw new TangoError('ERR_NO_OBJECT', `there is no map ${show(name)}${remedy}`);
+  }
+  const { type } = classOfObject(object);
+  if (!(type?.prototype instanceof ReplicatedMap)) {
+    const text = `the object is not a map: name=${show(name)}, class=${object.type}`;
+    throw new TangoError('ERR_TYPE_MISMATCH', `${text}; export the store without --map`);
+  }
+  return (await tango.object(type, name)) as Entries;
+}
+
+/** Makes one object of each entry. `import --exported` reverses this (record-fields.ts). */
+function rowsOf(entries: Entries, notes: Set<string>): () => Iterable<Fields> {
+  let valueName: string | undefined;
+  const renamed = ([name, value]: [string, unknown]): [string, unknown] => {
+    if (!KEY_FIELD.test(name)) return [name, value];
+    notes.add(`the records' own field ${show(name)} is written as ${show(`${name}_`)}`);
+    return [`${name}_`, value];
+  };
+  const unusedName = (name = 'value'): string => {
+    for (const [, value] of entries)
+      if (isRecord(value) && Object.hasOwn(value, name)) return unusedName(`${name}_`);
+    return name;
+  };
+  return function* () {
+    for (const [key, value] of entries) {
+      if (isRecord(value)) {
+        const isPlain = !Object.keys(value).some((name) => KEY_FIELD.test(name));
+        yield {
+          key,
+          ...(isPlain ? value : Object.fromEntries(Object.entries(value).map(renamed))),
+        };
+        continue;
+      }
+      valueName ??= unusedName();
+      notes.add(`values that are not objects are written as the field ${show(valueName)}`);
+      yield { key, [valueName]: value };
+    }
+  };
+}
+
+/** Returns the fields of the rows, in the order of their first occurrence. */
+function namesOf(rows: Iterable<Fields>, namesMax = COLUMNS_MAX): string[] {
+  const names = new Set(['key']);
+  for (const row of rows) {
+    for (const name of Object.keys(row)) names.add(name);
+    if (names.size > namesMax)
+      throw inputError(`the records have over ${namesMax} fields; use --fields or --format jsonl`);
+  }
+  return [...names];
+}
+
+/** Throws if the map has records, but none of them has one of these fields. */
+function checkNames(rows: Iterable<Fields>, unseen: readonly string[]): void {
+  let known: string | undefined;
+  for (const row of rows) {
+    unseen = unseen.filter((name) => !placeOf(row, name));
+    if (unseen.length === 0) return;
+    known ??= `in the first record, ${listFields(unseen[0], Object.keys(row))}`;
+  }
+  if (known) throw inputError(`no record has the field ${show(unseen[0])} for --fields: ${known}`);
+}

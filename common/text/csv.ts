@@ -1,0 +1,45 @@
+/** Formats CSV as in RFC 4180, for exports and for the results of benchmarks. */
+
+/** A string is text. `{ number }` is a number that is already formatted. */
+export type Cell = string | number | { readonly number: string } | undefined;
+
+/** The flag that turns escaping off, and its help. */
+export const NO_ESCAPE_FLAG = [
+  '--no-escape-formulas',
+  'write CSV text exactly, even if a spreadsheet would run it',
+] as const;
+
+/** Some spreadsheets trim a cell first, and some accept the full-width forms of the signs. */
+const FORMULA = /^(?:[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20])/;
+
+export class CsvWriter {
+  readonly #escapesFormulas: boolean;
+  #hasEscaped = false;
+
+  constructor(escapesFormulas = true) {
+    this.#escapesFormulas = escapesFormulas;
+  }
+
+  /** Returns the rows with their line breaks. A number that is not finite becomes an empty cell. */
+  format(rows: readonly (readonly Cell[])[]): string {
+    // Readers skip an empty line, so a single empty cell is quoted.
+    return rows.map((row) => `${row.map(this.#cellText, this).join() || '""'}\r\n`).join('');
+  }
+
+  /** The note for the user, if any text has been escaped. */
+  get note(): string | undefined {
+    if (!this.#hasEscaped) return undefined;
+    const text = 'an apostrophe was put before CSV text that a spreadsheet would run as a formula';
+    return `${text}; for an exact copy, use ${NO_ESCAPE_FLAG[0]}`;
+  }
+
+  #cellText(cell: Cell = ''): string {
+    if (typeof cell === 'number') return Number.isFinite(cell) ? String(cell) : '';
+    if (typeof cell !== 'string') return cell.number;
+    const isEscaped = this.#escapesFormulas && FORMULA.test(cell);
+    this.#hasEscaped ||= isEscaped;
+    const text = isEscaped ? `'${cell}` : cell;
+    // A spreadsheet may also split at semicolons and tabs, which would start a new cell.
+    return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  }
+}
