@@ -18,13 +18,11 @@ export interface ReadOnlyOptions {
   readonly verifiesAll?: boolean;
   /** Whether `use` may be called again, after a process has opened the store meanwhile. By default it may. */
   readonly mayRepeat?: () => boolean;
+  /** If set, the log behaves as with `open({ readOnly: true, cacheBytes })`. */
+  readonly cacheBytes?: number | undefined;
 }
 
-export interface UseStore<T> {
-  (snapshot: Snapshot, tango: Tango, store: ReadOnlyStore): Promise<T>;
-  /** If set, `tango` behaves as with `open({ readOnly: true, cacheBytes })`. */
-  readonly cacheBytes?: number;
-}
+export type UseStore<T> = (snapshot: Snapshot, tango: Tango, store: ReadOnlyStore) => Promise<T>;
 
 /**
  * Calls `use` with a snapshot of the store's latest state. A closed store is read in place, and an open
@@ -37,13 +35,13 @@ export interface UseStore<T> {
 export async function withReadOnlyStore<T>(
   directory: string,
   use: UseStore<T>,
-  { report, verifiesAll = false, mayRepeat = () => true }: ReadOnlyOptions = {},
+  { report, verifiesAll = false, mayRepeat = () => true, cacheBytes }: ReadOnlyOptions = {},
 ): Promise<T> {
   const options = { verifiesAll, onRead: reportReads(report) };
   using inPlace = new ReadOnlyStore(directory, options);
   if (!(await inPlace.mayHaveChanged())) {
     try {
-      const result = await readStore(inPlace, use);
+      const result = await readStore(inPlace, use, cacheBytes);
       // The result is valid even if a process has opened the store meanwhile, because entries are verified as
       // they are read. Only an incomplete last batch is ambiguous: it may be a write in progress.
       if (inPlace.contents.cutBytes === 0 || !mayRepeat() || !(await inPlace.mayHaveChanged()))
@@ -59,17 +57,17 @@ export async function withReadOnlyStore<T>(
   }
   using copied = new ReadOnlyStore(directory, options);
   await copied.switchToCopy();
-  return await readStore(copied, use);
+  return await readStore(copied, use, cacheBytes);
 }
 
 /** Like withReadOnlyStore(), for a store in a file that only this process has. It leaves the file open. */
 export async function withStoreFile<T>(
   file: OpenFile,
-  { report, verifiesAll = false }: ReadOnlyOptions,
+  { report, verifiesAll = false, cacheBytes }: ReadOnlyOptions,
   use: UseStore<T>,
 ): Promise<T> {
   using store = new ReadOnlyStore('.', { verifiesAll, onRead: reportReads(report) }, file);
-  return await readStore(store, use);
+  return await readStore(store, use, cacheBytes);
 }
 
 /** Returns true if the error reports that a part of a store's file is damaged or unreadable. */
@@ -82,13 +80,11 @@ export function reportReads(report: ReportProgress | undefined): (bytes: number)
   return (bytes) => report?.(() => `reading the store, ${humanise(bytes, 'bytes')} so far`);
 }
 
-async function readStore<T>(store: ReadOnlyStore, use: UseStore<T>): Promise<T> {
+async function readStore<T>(store: ReadOnlyStore, use: UseStore<T>, cacheBytes = 0): Promise<T> {
   const { entryBytesMax, backpointers } = store.shape;
   const units = { storageUnits: 1, spareUnits: 0, replicas: 1 };
   const options = { ...units, entryBytesMax, backpointers, compaction: false };
-  const reading = use.cacheBytes
-    ? { readOnly: { modifiedMs: store.modifiedMs }, cacheBytes: use.cacheBytes }
-    : undefined;
+  const reading = cacheBytes ? { readOnly: { modifiedMs: store.modifiedMs }, cacheBytes } : {};
   await using tango = await openWith(Tango, new StoreReaderBackend(store, options, reading));
   const snapshot = await tango.at(tango.log.tailSync());
   assert(snapshot instanceof Snapshot, 'a log has snapshots');

@@ -13,31 +13,33 @@ import type { StateBackup } from './store/backup.ts';
 /** The copy's tables stay in its file, so that the process does not need their memory a second time. */
 const CACHE_BYTES = 8 * 2 ** 20;
 
-type OpenCopy = (options: OpenOptions) => Promise<{ readonly views: Views } & AsyncDisposable>;
+type OpenCopy = (options: OpenOptions) => Promise<[views: Views, close: () => Promise<void>]>;
 
-export function stateBackup({ client, playback, hosted }: Views, open: OpenCopy): StateBackup {
+export function stateBackup(source: Views, open: OpenCopy): StateBackup {
+  const { client, playback } = source;
   return {
     *start() {
       return yield* firstRawEntry(client, 0, yield* replacedTo(client, playback.loader));
     },
     async vacuum(directory) {
-      await using copy = await open({ directory, compaction: false, cacheBytes: CACHE_BYTES });
-      const { views } = copy;
-      const end = views.client.tail();
-      const raw = await views.run(firstRawEntry(views.client, 0, end));
-      if (raw < end) return warn(`among the entries from log.append: position=${raw}`);
-      await views.sync();
-      const builtIn = new Set(views.hosted.types.values());
-      for (const [id, { type, options }] of [...hosted.byId]) {
-        const name = views.directory.currentName(id);
-        // An object that fails to open is reported below, and must not prevent a backup.
-        if (name !== undefined && !builtIn.has(type))
-          await views.object(type, name, options, 'library').catch(() => {});
-      }
-      const names = (await views.vacuum()).skipped.map((name) => show(name)).join(', ');
-      if (names) warn(`of custom objects that are not open in this thread: ${names}`);
+      const [copy, close] = await open({ directory, compaction: false, cacheBytes: CACHE_BYTES });
+      await vacuumCopy(source, copy).finally(close);
     },
   };
+}
+
+async function vacuumCopy(source: Views, copy: Views): Promise<void> {
+  const end = await copy.sync();
+  const raw = await copy.run(firstRawEntry(copy.client, 0, end));
+  if (raw < end) return warn(`among the entries from log.append: position=${raw}`);
+  const builtIn = new Set(copy.hosted.types.values());
+  for (const [id, { type, options }] of [...source.hosted.byId]) {
+    const name = builtIn.has(type) ? undefined : copy.directory.currentName(id);
+    // An object that fails to open is reported below, and must not prevent a backup.
+    if (name !== undefined) await copy.object(type, name, options, 'library').catch(() => {});
+  }
+  const names = (await copy.vacuum()).skipped.map((name) => show(name)).join(', ');
+  if (names) warn(`of custom objects that are not open in this thread: ${names}`);
 }
 
 function warn(what: string): void {

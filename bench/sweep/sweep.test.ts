@@ -48,9 +48,9 @@ function sweepOf(points: readonly Knobs[], repeats = 1): Plan {
   };
 }
 
-async function run(plan: Plan, context: SweepContext = {}) {
+async function run(plan: Plan, context: SweepContext = {}, escapesFormulas?: boolean) {
   const said = { text: '', progress: '' };
-  const sweep = { ...plan, folder: await ResultsFolder.create(out) };
+  const sweep = { ...plan, folder: await ResultsFolder.create(out, escapesFormulas) };
   const done = runSweep(sweep, {
     workloads: WORKLOADS,
     measureCoreToCoreNs: async () => 50,
@@ -62,6 +62,20 @@ async function run(plan: Plan, context: SweepContext = {}) {
   const file: RunFile = JSON.parse(readFileSync(join(out, 'run.json'), 'utf8'));
   return { code, ...said, run: file };
 }
+
+sweeps('escapes text that a spreadsheet would run, unless that is turned off', async () => {
+  for (const prefix of ["'", '']) {
+    out = join(folder, `results${prefix.length}`);
+    const plan = sweepOf([{ units: 2, fate: 'well', '=name': '@word', offset: -1 }]);
+    const { progress } = await run(plan, {}, prefix !== '');
+    const [head, row] = readFileSync(join(out, 'results.csv'), 'utf8').split('\r\n');
+    assert.match(head, `,${prefix}=name,`);
+    assert.match(row, `,${prefix}@word,-1,`);
+    const report = readFileSync(join(out, 'report.html'), 'utf8').replaceAll('&#39;', "'");
+    assert.match(report, encodeURIComponent(`,${prefix}@word,-1,`));
+    assert.is(progress.split('--no-escape-formulas').length - 1, prefix.length);
+  }
+});
 
 sweeps('writes every trial to the folder, and prints the medians of all points', async () => {
   const points = [

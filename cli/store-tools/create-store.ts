@@ -1,9 +1,8 @@
 /** Creates the store of an import atomically: it is built in a subfolder, and then moved into place. */
-import { rmdirSync, rmSync } from 'node:fs';
+import { rmdirSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
-import { retryWhileBusy } from '../../runtime/store/files/busy-files.ts';
-import { DiskFolder, makeFolder } from '../../runtime/store/files/disk-folder.ts';
+import { DiskFolder, makeFolder, removeFolder } from '../../runtime/store/files/disk-folder.ts';
 import { isFull, STORE_NAME } from '../../runtime/store/files/file-system.ts';
 import { lockDirectory, noSpaceError } from '../../runtime/store/locks/directory-lock.ts';
 import { directoryError, hasStore } from '../../runtime/store/locks/store-directory.ts';
@@ -27,12 +26,10 @@ export async function createStore<T>(
   try {
     const lock = await lockDirectory(path, 'import');
     const unfinished = join(path, UNFINISHED);
-    const removeUnfinished = (): void =>
-      retryWhileBusy(() => rmSync(unfinished, { recursive: true, force: true }));
     try {
       // Check again under the lock: another import may have finished first.
       checkEmpty(path);
-      removeUnfinished();
+      removeFolder(unfinished);
       const result = await build(unfinished);
       const folder = new DiskFolder(path);
       try {
@@ -43,7 +40,7 @@ export async function createStore<T>(
       }
       return result;
     } finally {
-      removeUnfinished();
+      removeFolder(unfinished);
       await lock.release();
     }
   } catch (error) {

@@ -45,12 +45,10 @@ async function runExport(directory: string, file: string | undefined, flags: Exp
   const extension = /\.(\w+?)(?:\.gz)?$/.exec(file?.toLowerCase() ?? '.jsonl')?.[1] ?? '';
   const options = mapOptionsOf(flags, extension);
   const { exportStore } = await import('./export-store.ts');
-  const { mapExporter } = await import('./records/export-records.ts');
   const toTarget = (await import('./export-target.ts')).exportTarget(directory, file, flags.gzip);
   const run = (report?: ReportProgress) =>
     toTarget(async (write) => {
-      const exporter = options && mapExporter(options, report);
-      const exported = await exportStore(directory, write, report, exporter);
+      const exported = await exportStore(directory, write, report, options);
       if (file !== undefined) checkMayReplace(file, exported);
       return exported;
     });

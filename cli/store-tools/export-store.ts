@@ -14,9 +14,12 @@ import { limitOf } from '../../runtime/store/format/store-shape.ts';
 import { type ReadOnlyStore, writeTemporaryCopy } from '../../runtime/store/read-only-store.ts';
 import { exportLines } from '../../tango-objects/export/export-lines.ts';
 import { isHidden, isLockTable } from '../../tango-objects/monitoring/object-info.ts';
+import { type MapExportOptions, recordLines } from './records/export-records.ts';
 
 /** The number of characters to buffer for each write. */
 const CHUNK_LENGTH = 64 * 1024;
+/** With this cache, the export of a large map reads the file, instead of loading the map into memory. */
+const CACHE_BYTES = 2 ** 20;
 
 export interface Exported {
   /** The number of objects or, for a single map, of records. */
@@ -37,21 +40,18 @@ export interface Exported {
   };
 }
 
-export type Write = (text: string) => Promise<void>;
-
-/** @param hasEndMarker Whether to write the last line, which shows that an export is complete. */
-export type Exporter = (write: Write, hasEndMarker: boolean) => UseStore<Exported>;
+type Write = (text: string) => Promise<void>;
 
 /**
- * Exports the store, calling `write` with complete lines. If the store is too damaged to open, the objects
- * are rebuilt as by `tangolog recover`, and exported unless data is known to be missing. See
- * withReadOnlyStore for the errors.
+ * Exports the store or one `map`, calling `write` with complete lines. If the store is too damaged to open,
+ * the objects are rebuilt as by `tangolog recover`, and exported unless data is known to be missing. See
+ * withReadOnlyStore and recordLines for the errors.
  */
 export async function exportStore(
   directory: string,
   write: Write,
   report?: ReportProgress,
-  exporter: Exporter = storeExporter(report),
+  map?: MapExportOptions,
 ): Promise<Exported> {
   let hasWritten = false;
   const noticingWrite: Write = (text) => {
@@ -59,40 +59,21 @@ export async function exportStore(
     return write(text);
   };
   try {
-    const options = { report, mayRepeat: () => !hasWritten };
-    return await withReadOnlyStore(directory, exporter(noticingWrite, true), options);
+    const options = { report, mayRepeat: () => !hasWritten, cacheBytes: map && CACHE_BYTES };
+    return await withReadOnlyStore(directory, exportTo(noticingWrite, report, map), options);
   } catch (error) {
     if (!isDamage(error) || hasWritten) throw error;
-    return await exportDamaged(directory, error, exporter.bind(undefined, write), report);
+    return await exportDamaged(directory, error, write, report, map);
   }
-}
-
-/** Writes the lines in chunks, and resolves to the rest, which includes the last line. */
-export async function writeLines(
-  lines: Iterable<string> | AsyncIterable<string>,
-  write: Write,
-  report?: ReportProgress,
-): Promise<string> {
-  let [chunk, written] = ['', 0];
-  for await (const line of lines) {
-    // Flush BEFORE concatenating: two lines together may exceed the maximum string length.
-    if (chunk.length + line.length > CHUNK_LENGTH) {
-      await write(chunk);
-      chunk = '';
-      report?.(() => `exported ${count(written, 'line')}`);
-    }
-    written++;
-    chunk += line;
-  }
-  return chunk;
 }
 
 /** Throws `error` if the objects are known to have lost data. */
 async function exportDamaged(
   directory: string,
   error: TangoError,
-  exporter: (hasEndMarker: boolean) => UseStore<Exported>,
+  write: Write,
   report?: ReportProgress,
+  map?: MapExportOptions,
 ): Promise<Exported> {
   const { salvageStore } = await import('./recover/recover-store.ts');
   const { describeDamage, describeObjects } = await import('./recover/recovery-report.ts');
@@ -110,15 +91,22 @@ async function exportDamaged(
     const statuses = [found.names, ...found.objects.map(({ status }) => status)];
     if (statuses.includes('damaged')) throw error;
     const doubts = describeObjects(found);
-    const exported = await withStoreFile(file, { report }, exporter(doubts.length === 0));
+    const use = exportTo(write, report, map, doubts.length === 0);
+    const exported = await withStoreFile(file, { report, cacheBytes: map && CACHE_BYTES }, use);
     return { ...exported, damage: { error, details: describeDamage(found), doubts } };
   } finally {
     file.close();
   }
 }
 
-function storeExporter(report?: ReportProgress): Exporter {
-  return (write, hasEndMarker) => async (snapshot, tango, store) => {
+/** @param hasEndMarker Whether to write the last line, which shows that an export is complete. */
+function exportTo(
+  write: Write,
+  report?: ReportProgress,
+  map?: MapExportOptions,
+  hasEndMarker = true,
+): UseStore<Exported> {
+  return async (snapshot, tango, store) => {
     const { shape } = store;
     const objects = snapshot.named().filter((object) => !isLockTable(object));
     const missing: string[] = [];
@@ -126,10 +114,28 @@ function storeExporter(report?: ReportProgress): Exporter {
       missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
     };
     const sizes = { ...shape, logBytes: limitOf(shape) };
-    const lines = exportLines({ source: snapshot, objects, sizes, onSkipped });
-    const rest = await writeLines(lines, write, report);
+    const notes = new Set<string>();
+    const lines = map
+      ? recordLines(tango, objects, map, notes)
+      : exportLines({ source: snapshot, objects, sizes, onSkipped });
+    let [written, chunk, last] = [0, '', ''];
+    for await (const line of lines) {
+      // Flush BEFORE concatenating: two lines together may exceed the maximum string length.
+      if (chunk.length + line.length > CHUNK_LENGTH) {
+        await write(chunk);
+        chunk = '';
+        report?.(() => `exported ${count(written, 'line')}`);
+      }
+      written++;
+      chunk += last = line;
+    }
+    if (map !== undefined) {
+      await write(chunk);
+      const records = map.format === 'csv' ? written - 1 : written;
+      return { objects: records, missing, otherEntries: 0, notes: [...notes] };
+    }
     const others = await countOtherEntries(tango.log, store);
-    await write(hasEndMarker ? rest : rest.slice(0, rest.lastIndexOf('\n', rest.length - 2) + 1));
+    await write(hasEndMarker ? chunk : chunk.slice(0, -last.length));
     const listed = objects.filter((object) => !isHidden(object));
     return { objects: listed.length - missing.length, missing, ...others };
   };

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open } from '../../tango-objects/tango.ts';
-import { backUpStore } from './backup-store.ts';
+import { backUpState, backUpStore } from './backup-store.ts';
 import { exportTarget } from './export-target.ts';
 import { recoverStore } from './recover/recover-store.ts';
 
@@ -36,9 +36,10 @@ posixTest('a backup, a recovered store and a new export follow the mode of the s
     const to = (name: string): string => join(root, `${name}-${mode}`);
     await tango.backup(to('online'));
     await backUpStore(store, to('backup'));
+    await backUpState(store, to('state'));
     await recoverStore(store, to('recovered'));
     await exportTo(store, to('export'));
-    const stores = ['online', 'backup', 'recovered'].map((name) => join(to(name), 'log'));
+    const stores = ['online', 'backup', 'state', 'recovered'].map((name) => join(to(name), 'log'));
     for (const copy of [...stores, to('export')])
       assert.equal([modeOf(copy), statSync(copy).uid, statSync(copy).gid], expected, copy);
   }

@@ -18,7 +18,7 @@ const UNIT_SHARE = 1 / 8;
 /**
  * The *headroom* is the free segments that a close or a vacuum leaves at the end of a large file. It enlarges
  * the budget to this share of the checkpoint, which lasts while the disk is 32 times as fast as the changes.
- * Benchmark: the p99 of small writes in the first seconds of a service (docs/operations/durability.md#sizes).
+ * Benchmark: the p99 of small writes in the first seconds of a service (docs/reference/sizes.md#the-file).
  */
 const HEADROOM_SHARE = 1 / 32;
 

@@ -324,7 +324,7 @@ export class FileSpace {
     return changes + this.#withinLimit(checkpoint + margin) + space.reserveBytes;
   }
 
-  /** Caps the space for a checkpoint, to keep the file within its maximum size (durability.md#sizes). */
+  /** Caps the space for a checkpoint, to keep the file within its maximum size (sizes.md#the-file). */
   #withinLimit(bytes: number): number {
     const { space } = this.#client;
     const max = OVERSHOOT * space.limit;

@@ -4,7 +4,7 @@ import type { EtcdOptions } from '../cluster/etcd/etcd-options.ts';
 /** The options of {@link Tango.backup}. */
 export interface BackupOptions {
   /**
-   * If false, the backup holds only the current state. The log itself retains its history.
+   * If false, the backup holds only the current state. See docs/operations/durability.md.
    * @default `true`
    */
   readonly history?: boolean | undefined;

@@ -1,23 +1,19 @@
 /** `tangolog export --map`: writes one map as CSV or JSON Lines (docs/guides/exporting.md). */
+import { setFlagsFromString } from 'node:v8';
 import { hint, show } from '../../../common/arguments.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { CsvWriter } from '../../../common/text/csv.ts';
-import type { ReportProgress } from '../../../common/text/progress.ts';
-import type { Snapshot } from '../../../runtime/objects/history/history.ts';
-import type { UseStore } from '../../../runtime/read-only-log.ts';
+import type { NamedObject } from '../../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../../runtime/tango.ts';
 import { classOfObject } from '../../../tango-objects/export/classes.ts';
 import { ReplicatedMap } from '../../../tango-objects/map/replicated-map.ts';
 import { isHidden } from '../../../tango-objects/monitoring/object-info.ts';
-import { type Exported, type Exporter, type Write, writeLines } from '../export-store.ts';
 import { isRecord, toCell, toJsonObject } from './plain-values.ts';
 import { type Fields, inputError, listFields } from './record.ts';
 import { KEY_FIELD, placeOf } from './record-fields.ts';
 
 /** The most columns that Excel reads. Records that use ids as field names would have one for each id. */
 const COLUMNS_MAX = 16_384;
-/** A large map stays in the file, so that the memory does not depend on its size. */
-const CACHE_BYTES = 2 ** 20;
 
 export interface MapExportOptions {
   readonly map: string;
@@ -28,39 +24,33 @@ export interface MapExportOptions {
 
 type Entries = Iterable<readonly [key: unknown, value: unknown]>;
 
-/** Writes the map. Rejects with ERR_NO_OBJECT, ERR_TYPE_MISMATCH or ERR_INVALID_ARGUMENT. */
-export function mapExporter(options: MapExportOptions, report?: ReportProgress): Exporter {
-  const exportTo =
-    (write: Write): UseStore<Exported> =>
-    async (snapshot, tango) => {
-      const [notes, csv] = [new Set<string>(), new CsvWriter(options.escapeFormulas)];
-      const rows = rowsOf(await openMap(snapshot, tango, options.map), notes);
-      if (options.fields) checkNames(rows(), options.fields);
-      const isCsv = options.format === 'csv';
-      const names = options.fields ?? (isCsv ? namesOf(rows()) : undefined);
-      let records = 0;
-      function* lines(): Generator<string> {
-        if (names && isCsv) yield csv.format([names]);
-        for (const row of rows()) {
-          const fields = (names ?? namesOf([row], Infinity)).map((name): [string, unknown] => {
-            const place =
-              options.fields || Object.hasOwn(row, name) ? placeOf(row, name) : undefined;
-            return [name, place?.[0][place[1]]];
-          });
-          if (isCsv) yield csv.format([fields.map(([, value]) => toCell(value, [row]))]);
-          else yield `${toJsonObject(fields, [row])}\n`;
-          records++;
-        }
-      }
-      await write(await writeLines(lines(), write, report));
-      if (csv.note) notes.add(csv.note);
-      return { objects: records, missing: [], otherEntries: 0, notes: [...notes] };
-    };
-  return (write) => Object.assign(exportTo(write), { cacheBytes: CACHE_BYTES });
+/** Throws ERR_NO_OBJECT, ERR_TYPE_MISMATCH or ERR_INVALID_ARGUMENT. */
+export async function* recordLines(
+  tango: Tango,
+  objects: readonly NamedObject[],
+  { map, format, fields, escapeFormulas }: MapExportOptions,
+  notes: Set<string>,
+): AsyncGenerator<string> {
+  // V8 sometimes decides that the rows are long-lived, which raises the peak RSS by half.
+  if (!process.versions.bun) setFlagsFromString('--no-allocation-site-pretenuring');
+  const rows = rowsOf(await openMap(tango, objects, map), notes);
+  if (fields) checkNames(rows(), fields);
+  const csv = format === 'csv' ? new CsvWriter(escapeFormulas) : undefined;
+  const names = fields ?? (csv && namesOf(rows()));
+  if (csv && names) yield csv.format([names]);
+  for (const row of rows()) {
+    const pairs = (names ?? namesOf([row], Infinity)).map((name): [string, unknown] => {
+      const place = fields || Object.hasOwn(row, name) ? placeOf(row, name) : undefined;
+      return [name, place?.[0][place[1]]];
+    });
+    if (csv) yield csv.format([pairs.map(([, value]) => toCell(value, [row]))]);
+    else yield `${toJsonObject(pairs, [row])}\n`;
+  }
+  if (csv?.note) notes.add(csv.note);
 }
 
-async function openMap(snapshot: Snapshot, tango: Tango, name: string): Promise<Entries> {
-  const objects = snapshot.named().filter((object) => !isHidden(object));
+async function openMap(tango: Tango, all: readonly NamedObject[], name: string): Promise<Entries> {
+  const objects = all.filter((object) => !isHidden(object));
   const names = objects.map((one) => one.name);
   const object = objects[names.indexOf(name)];
   if (object === undefined) {
@@ -90,17 +80,13 @@ function rowsOf(entries: Entries, notes: Set<string>): () => Iterable<Fields> {
   };
   return function* () {
     for (const [key, value] of entries) {
-      if (isRecord(value)) {
-        const isPlain = !Object.keys(value).some((name) => KEY_FIELD.test(name));
-        yield {
-          key,
-          ...(isPlain ? value : Object.fromEntries(Object.entries(value).map(renamed))),
-        };
-        continue;
-      }
-      valueName ??= unusedName();
-      notes.add(`values that are not objects are written as the field ${show(valueName)}`);
-      yield { key, [valueName]: value };
+      if (!isRecord(value)) {
+        valueName ??= unusedName();
+        notes.add(`values that are not objects are written as the field ${show(valueName)}`);
+        yield { key, [valueName]: value };
+      } else if (Object.keys(value).some((name) => KEY_FIELD.test(name)))
+        yield { key, ...Object.fromEntries(Object.entries(value).map(renamed)) };
+      else yield { key, ...value };
     }
   };
 }

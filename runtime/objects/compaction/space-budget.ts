@@ -27,7 +27,7 @@ const POSITIONS_SHARE_MAX = 7 / 8;
 const CHECKPOINTS_MIN = 2.75;
 /**
  * Without compaction, the data may never be measured, and counting the whole log would double the file. The
- * data is assumed to have at most doubled, or grown by this much (durability.md#a-full-disk).
+ * data is assumed to have at most doubled, or grown by this much (sizes.md#a-full-disk).
  */
 const UNMEASURED_BYTES = 16 * 1024 * 1024;
 

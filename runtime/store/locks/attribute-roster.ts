@@ -8,6 +8,7 @@
  * A process is alive while its attribute and its pid exist. macOS has no pid namespaces. If a pid outlives
  * the log's owner, or is reused, the process counts as frozen, and its lease expires.
  */
+import { isRunning } from '../../../actors/socket-file.ts';
 import type { SystemLocks } from './lock-addon.ts';
 import { type LeaseState, NO_JOINING, type ProcessRoster } from './process-roster.ts';
 import { addon } from './system-lock.ts';
@@ -140,13 +141,4 @@ function call<T>(syscall: string, action: (system: SystemLocks) => T): T {
 /** If an attribute is removed while it is read, the addon passes on ENOATTR (93), which libuv cannot name. */
 function isMissing(error: unknown): boolean {
   return /^(ENODATA|Unknown system error -93)$/.test((error as NodeJS.ErrnoException).code ?? '');
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch (error) {
-    // EPERM means that the process belongs to another user.
-    return (error as NodeJS.ErrnoException).code !== 'ESRCH';
-  }
 }

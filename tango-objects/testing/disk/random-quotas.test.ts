@@ -1,5 +1,5 @@
 /**
- * Checks the promises of durability.md#a-full-disk for random quotas, value sizes, bursts, writers and
+ * Checks the promises of durability.md#disk-space for random quotas, value sizes, bursts, writers and
  * restarts. A call that does not settle fails the test through the timeout of Peer.run().
  */
 import { deepEqual, equal, ok } from 'node:assert/strict';

@@ -1,0 +1,229 @@
+/** Tests `backup(directory, { history: false })` and `tangolog backup --no-history`. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { until, within } from '../../shared-memory/testing/within.ts';
+import { attach, open, type Tango } from '../../tango-objects/tango.ts';
+import { CLI, run } from './testing/run-command.ts';
+
+const test = suite('backups without history');
+const STATE = { history: false };
+const PADDING = 'x'.repeat(1000);
+
+const warnings: string[] = [];
+process.removeAllListeners('warning').on('warning', (warning) => {
+  warnings.push(`${Reflect.get(warning, 'code')}: ${warning.message}`);
+});
+const takeWarnings = async (): Promise<string> =>
+  setImmediate().then(() => warnings.splice(0).join('\n'));
+const fileOf = (directory: string): Buffer => readFileSync(join(directory, 'log'));
+
+/** Writes 1 MB of data `rounds` times. */
+async function overwrite(tango: Tango, rounds: number): Promise<void> {
+  const map = await tango.map('map');
+  for (let round = 0; round < rounds; round++)
+    await Promise.all(Array.from({ length: 1000 }, (_, key) => map.set(key, [round, PADDING])));
+}
+
+async function linesOf(tango: Tango): Promise<string[]> {
+  const lines: string[] = [];
+  for await (const line of tango.export()) lines.push(line);
+  return lines.slice(1);
+}
+
+test('is small, has every object and no deleted value, and leaves the source alone', async () => {
+  const directory = temporaryDirectory();
+  await using tango = await open({ directory });
+  const [logMap, secrets] = [await tango.map('log', { values: 'log' }), await tango.map('secrets')];
+  await logMap.set('old', 'written before all checkpoints');
+  await (await tango.queue('queue')).push(1);
+  await (await tango.jobs('jobs')).add('job');
+  await secrets.set('early', 'deleted-secret');
+  const early = await tango.sync();
+  await secrets.delete('early');
+  await overwrite(tango, 30);
+  await secrets.set('late', 'deleted-secret');
+  await secrets.delete('late');
+  const expected = await linesOf(tango);
+  const check = async (backUp: (to: string) => Promise<unknown>): Promise<void> => {
+    const to = temporaryDirectory();
+    await backUp(to);
+    assert.equal(readdirSync(to), ['log']);
+    assert.ok(fileOf(to).length < 16e6, `size=${fileOf(to).length}`);
+    assert.not.ok(fileOf(to).includes('deleted-secret'));
+    assert.is((await run('verify', to)).code, 0);
+    await using copy = await open({ directory: to });
+    assert.equal(await linesOf(copy), expected);
+    assert.is(await codeOf(copy.at(early)), 'ERR_TRIMMED');
+    await (await copy.map('secrets')).set('new', 1);
+  };
+  const command = async (to: string): Promise<void> => {
+    const out = `copied the current state to ${to}\n`;
+    assert.equal(await run('backup', directory, to, '--no-history'), { code: 0, out, err: '' });
+  };
+  await check((to) => tango.backup(to, STATE));
+  await check(command);
+  {
+    await using attached = await attach(tango.handle);
+    await check((to) => attached.backup(to, STATE));
+  }
+  assert.is((await (await tango.at(early)).map('secrets')).get('early'), 'deleted-secret');
+  await tango.close();
+  const before = fileOf(directory);
+  assert.ok(before.length > 30e6);
+  await check(command);
+  assert.ok(fileOf(directory).equals(before));
+  assert.is(await takeWarnings(), '');
+});
+
+for (const kind of ['memory', 'disk', 'shared']) {
+  test(`is consistent beside a writer that checkpoints and trims: ${kind}`, async () => {
+    const place = kind !== 'memory' && {
+      directory: temporaryDirectory(),
+      processes: kind === 'shared',
+    };
+    await using tango = await open({ ...place, historyBytes: 0 });
+    const [map, total] = [
+      await tango.map<number, [number, string]>('map'),
+      await tango.counter('total'),
+    ];
+    let [isDone, completed] = [false, 0];
+    const writer = (async () => {
+      for (let i = 0; !isDone; i++, await setImmediate()) {
+        await tango.transact(() => {
+          map.setSync(i % 50, [(map.get(i % 50)?.[0] ?? 0) + 1, PADDING.repeat(20)]);
+          total.addSync(1);
+        });
+        completed++;
+      }
+    })();
+    for (let round = 1; round <= 3; round++) {
+      await until('the writer has advanced', () => completed > 150 * round);
+      const [to, before] = [temporaryDirectory(), completed];
+      await tango.backup(to, STATE);
+      await using copy = await open({ directory: to, readOnly: true });
+      const counts = [...(await copy.map<number, [number]>('map')).values()].map(
+        ([count]) => count,
+      );
+      const sum = counts.reduce((a, b) => a + b);
+      assert.equal([(await copy.counter('total')).value, sum >= before], [sum, true]);
+    }
+    isDone = true;
+    await writer;
+  });
+}
+
+test('retains the entries from log.append, and warns', async () => {
+  await using tango = await open({ compaction: false });
+  await overwrite(tango, 1);
+  const position = await tango.log.append(Buffer.from('raw'));
+  await overwrite(tango, 2);
+  await tango.checkpoint();
+  const to = temporaryDirectory();
+  await tango.backup(to, STATE);
+  assert.match(
+    await takeWarnings(),
+    new RegExp(`^TANGO_HISTORY_RETAINED: .*position=${position}$`),
+  );
+  await using copy = await open({ directory: to, compaction: false });
+  assert.equal(await copy.log.read(position), await tango.log.read(position));
+  assert.is((await copy.log.read(position - 1)).kind, 'trimmed');
+  assert.equal(await linesOf(copy), await linesOf(tango));
+});
+
+class Latest extends TangoObject<string> {
+  static readonly typeName = 'latest';
+  static readonly version = 2;
+  #value = '';
+  get(): string {
+    return this.query(() => this.#value);
+  }
+  set(value: string): Promise<unknown> {
+    return this.update(value);
+  }
+  protected apply(value: string): void {
+    this.#value = value;
+  }
+  protected checkpoint(): string {
+    return this.#value;
+  }
+  protected restore(value: string): void {
+    this.#value = value;
+  }
+}
+
+test('a custom object loses its history only if its class is available', async () => {
+  const directory = temporaryDirectory();
+  await using tango = await open({ directory });
+  const latest = await tango.object(Latest, 'first name');
+  await latest.set('overwritten-secret');
+  await latest.set('current');
+  await tango.rename('first name', 'latest');
+  for (const isAvailable of [true, false]) {
+    const to = temporaryDirectory();
+    await (isAvailable ? tango.backup(to, STATE) : run('backup', directory, to, '--no-history'));
+    assert.is(fileOf(to).includes('overwritten-secret'), !isAvailable);
+    assert.match(await takeWarnings(), isAvailable ? /^$/ : /^TANGO_HISTORY_RETAINED: .*"latest"$/);
+    await using copy = await open({ directory: to });
+    assert.is((await copy.object(Latest, 'latest')).get(), 'current');
+    assert.is((await copy.objects()).length, 1);
+  }
+});
+
+test('a killed backup leaves no store, and the next backup removes its files', async () => {
+  const directory = temporaryDirectory();
+  await using tango = await open({ directory, compaction: false });
+  await overwrite(tango, 10);
+  for (const name of ['log.new', 'log']) {
+    const to = temporaryDirectory();
+    const child = spawn(process.execPath, [CLI, 'backup', directory, to, '--no-history']);
+    const exited = once(child, 'exit');
+    const isReached = () =>
+      existsSync(join(to, 'backup.unfinished', name)) || child.exitCode !== null;
+    await until('the backup has begun', isReached);
+    child.kill('SIGKILL');
+    await within(60_000, 'the exit', exited);
+    // On a busy machine, the backup may have finished first.
+    if (!existsSync(join(to, 'log'))) {
+      assert.is(await codeOf(open({ directory: to, create: false })), 'ERR_NO_STORE');
+      await (name === 'log' ? run('backup', directory, to) : tango.backup(to, STATE));
+      assert.not.ok(existsSync(join(to, 'backup.unfinished')));
+    }
+    await using copy = await open({ directory: to, readOnly: true });
+    assert.equal((await copy.map('map')).get(999), [9, PADDING]);
+  }
+});
+
+test('a backup during close() is complete or absent', async () => {
+  const tango = await open({ directory: temporaryDirectory() });
+  await overwrite(tango, 3);
+  const to = temporaryDirectory();
+  const [backup] = await Promise.allSettled([tango.backup(to, STATE), tango.close()]);
+  assert.equal(readdirSync(to), backup.status === 'fulfilled' ? ['log'] : []);
+});
+
+test('checks its arguments, and warns of an unknown option', async () => {
+  const directory = temporaryDirectory();
+  await using tango = await open({ directory });
+  await overwrite(tango, 1);
+  const to = join(temporaryDirectory(), 'new');
+  assert.is(await codeOf(tango.backup(to, { history: 'no' as never })), 'ERR_INVALID_ARGUMENT');
+  assert.is(await codeOf(tango.backup(directory, STATE)), 'ERR_LOCKED');
+  assert.match((await run('backup', directory, directory, '--no-history')).err, /^ERR_INVALID_ARG/);
+  assert.match((await run('backup', to, to, '--no-history')).err, /^ERR_INVALID_ARG/);
+  assert.not.ok(existsSync(to));
+  await Promise.all([temporaryDirectory(), temporaryDirectory()].map(tango.backup.bind(tango)));
+  assert.is(await takeWarnings(), '');
+  await tango.backup(to, { histroy: false } as never);
+  assert.match(await takeWarnings(), /^TANGO_ARGUMENT_IGNORED: .*histroy.*accepts only history$/);
+  assert.is(await codeOf(tango.backup(to, STATE)), 'ERR_INVALID_ARGUMENT');
+  assert.ok(statSync(join(to, 'log')).isFile());
+});
+
+test.run();
