@@ -3,6 +3,7 @@
  *
  *   copy the log from its newest checkpoint ──▶ open the copy ──▶ vacuum it ──▶ move it into place
  */
+import { NO_SEQUENCER } from '../actors/projection.ts';
 import { show } from '../common/arguments.ts';
 import { replacedTo } from './objects/checkpoints/replaced-range.ts';
 import { firstRawEntry } from './objects/trims/vacuum.ts';
@@ -19,6 +20,7 @@ export function stateBackup(source: Views, open: OpenCopy): StateBackup {
   const { client, playback } = source;
   return {
     *start() {
+      if (client.map.sequencer === NO_SEQUENCER) return 0;
       return yield* firstRawEntry(client, 0, yield* replacedTo(client, playback.loader));
     },
     async vacuum(directory) {

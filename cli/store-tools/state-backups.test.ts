@@ -137,6 +137,16 @@ test('retains the entries from log.append, and warns', async () => {
   assert.equal(await linesOf(copy), await linesOf(tango));
 });
 
+test('copies a log without a sequencer whole', async () => {
+  await using tango = await open({ sequencer: false });
+  const position = await tango.log.append(Buffer.from('raw'));
+  const to = temporaryDirectory();
+  await tango.backup(to, STATE);
+  assert.match(await takeWarnings(), /^TANGO_HISTORY_RETAINED/);
+  await using copy = await open({ directory: to });
+  assert.equal(await copy.log.read(position), await tango.log.read(position));
+});
+
 class Latest extends TangoObject<string> {
   static readonly typeName = 'latest';
   static readonly version = 2;

@@ -9,12 +9,16 @@ export const NO_ESCAPE_FLAG = [
   'write CSV text exactly, even if a spreadsheet would run it',
 ] as const;
 
+const NOTE =
+  'an apostrophe was put before CSV text that a spreadsheet would run as a formula; ' +
+  `for an exact copy, use ${NO_ESCAPE_FLAG[0]}`;
 /** Some spreadsheets trim a cell first, and some accept the full-width forms of the signs. */
 const FORMULA = /^(?:[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20])/;
 
 export class CsvWriter {
   readonly #escapesFormulas: boolean;
-  #hasEscaped = false;
+  /** The note for the user, once any text has been escaped. Read-only outside this class. */
+  note: string | undefined;
 
   constructor(escapesFormulas = true) {
     this.#escapesFormulas = escapesFormulas;
@@ -26,18 +30,11 @@ export class CsvWriter {
     return rows.map((row) => `${row.map(this.#cellText, this).join() || '""'}\r\n`).join('');
   }
 
-  /** The note for the user, if any text has been escaped. */
-  get note(): string | undefined {
-    if (!this.#hasEscaped) return undefined;
-    const text = 'an apostrophe was put before CSV text that a spreadsheet would run as a formula';
-    return `${text}; for an exact copy, use ${NO_ESCAPE_FLAG[0]}`;
-  }
-
   #cellText(cell: Cell = ''): string {
     if (typeof cell === 'number') return Number.isFinite(cell) ? String(cell) : '';
     if (typeof cell !== 'string') return cell.number;
     const isEscaped = this.#escapesFormulas && FORMULA.test(cell);
-    this.#hasEscaped ||= isEscaped;
+    if (isEscaped) this.note = NOTE;
     const text = isEscaped ? `'${cell}` : cell;
     // A spreadsheet may also split at semicolons and tabs, which would start a new cell.
     return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
