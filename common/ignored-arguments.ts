@@ -37,7 +37,8 @@ export function warnOfOptions(method: string, args: Arguments): void {
 
 /** Warns if `args[at]` has other options than `known`. For a method that may not reject unknown options. */
 export function warnOfUnknown(method: string, args: Arguments, at: number, known: string[]): void {
-  const unknown = optionNamesOf(args[at]).filter((name) => !known.includes(name));
+  const names = typeof args[at] === 'boolean' ? [String(args[at])] : optionNamesOf(args[at]);
+  const unknown = names.filter((name) => !known.includes(name));
   if (unknown.length === 0 || isCallback(method, args)) return;
   const remedy = known.length === 0 ? 'it has no options' : `it accepts only ${known.join(', ')}`;
   warnOnce(method, `${method}() ignores an option: options={ ${unknown.join(', ')} }; ${remedy}`);

@@ -17,11 +17,10 @@ const CACHE_BYTES = 8 * 2 ** 20;
 type OpenCopy = (options: OpenOptions) => Promise<[views: Views, close: () => Promise<void>]>;
 
 export function stateBackup(source: Views, open: OpenCopy): StateBackup {
-  const { client, playback } = source;
   return {
-    *start() {
+    *start(client) {
       if (client.map.sequencer === NO_SEQUENCER) return 0;
-      return yield* firstRawEntry(client, 0, yield* replacedTo(client, playback.loader));
+      return yield* firstRawEntry(client, 0, yield* replacedTo(client, source.playback.loader));
     },
     async vacuum(directory) {
       const [copy, close] = await open({ directory, compaction: false, cacheBytes: CACHE_BYTES });
@@ -45,6 +44,5 @@ async function vacuumCopy(source: Views, copy: Views): Promise<void> {
 }
 
 function warn(what: string): void {
-  const options = { type: 'TangoWarning', code: 'TANGO_HISTORY_RETAINED' };
-  process.emitWarning(`the backup retains the history ${what}`, options);
+  process.emitWarning(`the backup has history ${what}`, 'TangoWarning', 'TANGO_HISTORY_RETAINED');
 }

@@ -12,7 +12,7 @@ import {
 } from '../../runtime/store/format/store-file.ts';
 import type { StoreContents } from '../../runtime/store/format/store-scanner.ts';
 import { checkHasNoStore } from '../../runtime/store/locks/store-directory.ts';
-import { openForReading, ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
+import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 
 /**
  * Writes a backup of the store in `directory` to the directory `to`, and resolves to a description of
@@ -33,7 +33,6 @@ export async function backUpStore(
 
 /** Like backUpStore(), but omits the history. An open store is read through a temporary copy. */
 export async function backUpState(directory: string, to: string): Promise<void> {
-  openForReading(resolve(directory)).close();
   const { open } = await import('../../tango-objects/tango.ts');
   await using tango = await open({ directory, readOnly: true });
   await tango.backup(to, { history: false });

@@ -55,10 +55,8 @@ async function runExport(directory: string, file: string | undefined, flags: Exp
   // On a terminal, the progress line would overwrite the exported lines.
   const isOnTerminal = file === undefined && process.stdout.isTTY;
   const exported = await (isOnTerminal ? run() : withProgress(parts.OPENING, run));
-  const note =
-    "note: despite its name, the file has all objects as JSON lines in tangolog's format";
-  if (!options && OTHER_FORMAT.test(extension))
-    console.error(`${note}; for one map as CSV or plain JSON Lines, use --map NAME`);
+  const note = 'note: despite its name, the file has all objects as JSON lines; for one map';
+  if (!options && OTHER_FORMAT.test(extension)) console.error(`${note} as CSV, use --map NAME`);
   for (const line of exportWarnings(exported)) console.error(line);
   const what = count(exported.objects, options ? 'record' : 'object');
   if (file !== undefined) parts.print(`exported ${what} to ${file}`);
@@ -69,9 +67,8 @@ async function runExport(directory: string, file: string | undefined, flags: Exp
 function mapOptionsOf(flags: ExportFlags, extension: string): MapExportOptions | undefined {
   const { map, fields, escapeFormulas, format = extension.replace('ndjson', 'jsonl') } = flags;
   if (map === undefined) {
-    const flag = flags.format ? '--format' : fields ? '--fields' : NO_ESCAPE_FLAG[0];
     if (!flags.format && !fields && escapeFormulas) return undefined;
-    throw new UsageError(`${flag} needs --map, the name of the map to export`);
+    throw new UsageError(`--format, --fields and ${NO_ESCAPE_FLAG[0]} need --map NAME`);
   }
   if (format === 'csv' || format === 'jsonl')
     return { map, format, escapeFormulas, fields: fields?.filter(Boolean) };

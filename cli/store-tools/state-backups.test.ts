@@ -1,5 +1,5 @@
 /** Tests `backup(directory, { history: false })` and `tangolog backup --no-history`. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,6 +7,7 @@ import { setImmediate } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango-objects/tango.ts';
@@ -210,6 +211,22 @@ test('a killed backup leaves no store, and the next backup removes its files', a
   }
 });
 
+onlyIf(process.platform === 'linux', test)('a full target is named, and stays empty', async () => {
+  const [directory, to] = [temporaryDirectory(), temporaryDirectory()];
+  {
+    await using tango = await open({ directory, compaction: false });
+    const map = await tango.map('map');
+    for (let key = 0; key < 100; key++) await map.set(key, PADDING.repeat(100));
+  }
+  // The copy fits, but its checkpoint does not.
+  const args = ['-c', 'ulimit -f 16000; exec "$@"', '-', process.execPath, CLI, 'backup'];
+  const { stderr } = spawnSync('bash', [...args, directory, to, '--no-history'], {
+    timeout: 60_000,
+  });
+  assert.match(String(stderr), /^ERR_DISK_FULL: .*directory=/m);
+  assert.equal(readdirSync(to), []);
+});
+
 test('a backup during close() is complete or absent', async () => {
   const tango = await open({ directory: temporaryDirectory() });
   await overwrite(tango, 3);
@@ -226,7 +243,7 @@ test('checks its arguments, and warns of an unknown option', async () => {
   assert.is(await codeOf(tango.backup(to, { history: 'no' as never })), 'ERR_INVALID_ARGUMENT');
   assert.is(await codeOf(tango.backup(directory, STATE)), 'ERR_LOCKED');
   assert.match((await run('backup', directory, directory, '--no-history')).err, /^ERR_INVALID_ARG/);
-  assert.match((await run('backup', to, to, '--no-history')).err, /^ERR_INVALID_ARG/);
+  assert.match((await run('backup', to, to, '--no-history')).err, /^ERR_NO_STORE/);
   assert.not.ok(existsSync(to));
   await Promise.all([temporaryDirectory(), temporaryDirectory()].map(tango.backup.bind(tango)));
   assert.is(await takeWarnings(), '');

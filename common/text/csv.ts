@@ -33,10 +33,9 @@ export class CsvWriter {
   #cellText(cell: Cell = ''): string {
     if (typeof cell === 'number') return Number.isFinite(cell) ? String(cell) : '';
     if (typeof cell !== 'string') return cell.number;
-    const isEscaped = this.#escapesFormulas && FORMULA.test(cell);
-    if (isEscaped) this.note = NOTE;
-    const text = isEscaped ? `'${cell}` : cell;
-    // A spreadsheet may also split at semicolons and tabs, which would start a new cell.
+    const text = this.#escapesFormulas && FORMULA.test(cell) ? `'${cell}` : cell;
+    if (text !== cell) this.note = NOTE;
+    // Some spreadsheets split unquoted text at semicolons and tabs as well as commas.
     return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
   }
 }

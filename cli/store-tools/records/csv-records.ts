@@ -52,6 +52,7 @@ export async function* csvRecords(
   }
   if (columns === undefined)
     throw inputError(`the input has no header at or after line ${headerLine}`);
+  columns.converter.end();
   if (last !== undefined && isTotals(last.cells))
     note(
       `the last row, on line ${last.line}, starts with "Total", and is imported like any other record`,
@@ -84,7 +85,7 @@ class Columns {
   readonly #defaultNames: readonly string[];
   readonly #options: RecordOptions;
   readonly #note: Note;
-  readonly #converter: FieldConverter;
+  readonly converter: FieldConverter;
   #isFirstRow = true;
   #hasUsedDefault = false;
 
@@ -97,7 +98,7 @@ class Columns {
     this.#cellsMin = this.#names.findLastIndex(Boolean) + 1;
     this.#options = options;
     this.#note = note;
-    this.#converter = new FieldConverter(options, note);
+    this.converter = new FieldConverter(options, note);
   }
 
   recordOf({ line, cells }: Row): InputRecord {
@@ -118,7 +119,7 @@ class Columns {
       if (name !== '') fields[name] = cells[column];
       else if (!isBlank(cells[column])) fields[this.#defaultName(column)] = cells[column];
     }
-    this.#converter.convert(fields);
+    this.converter.convert(fields);
     return fields;
   }
 

@@ -7,7 +7,7 @@ import { gunzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { amount, onlyIf, seedsOf } from '../../../shared-memory/testing/amounts.ts';
+import { amount, onlyIf, seedsOf, someOf } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../../tango-objects/tango.ts';
@@ -114,6 +114,19 @@ test('loses neither an own field key, nor a value that is not an object', async 
   await assertRoundTrip(texts.toSpliced(1, 1), 'a.csv', '--value value');
 });
 
+test('import accepts an empty export, and rejects a type for a missing nested field', async () => {
+  for (const name of ['a.csv', 'a.jsonl']) await assertRoundTrip([], name, '');
+  await createStore(USERS);
+  const flags = ['--map', 'm', '--exported', '--type', 'tags=json', '--type', 'tags.1.c=date'];
+  const { code, err } = await run(
+    'import',
+    join(folder, 'copy'),
+    (await exportAs('a.csv')).file,
+    ...flags,
+  );
+  assert.equal([code, /no record has the field "tags.1.c"/.test(err)], [1, true]);
+});
+
 test('writes the values that JSON lacks as text or arrays', async () => {
   const value = [
     2n ** 64n,
@@ -215,7 +228,7 @@ test('exports every kind of map of a running store, without its expired entries'
 test('a large map is streamed through a heap that is smaller than the output', async () => {
   const text = 'x'.repeat(2000);
   await createStore(Array.from({ length: 30_000 }, (_, i) => [i, { text }]));
-  for (const name of ['a.csv', 'a.jsonl']) {
+  for (const name of someOf(['a.csv', 'a.jsonl'], 1)) {
     const args = [
       '--max-old-space-size=48',
       CLI,
@@ -265,9 +278,9 @@ test('a mistake leaves an existing file unchanged', async () => {
     ['--map m --fields age,nmae', 1, /^ERR_INVALID_ARGUMENT: no record has .*did you mean "name"/],
     ['--map m --fields age,age', 2, /--fields must/],
     ['--map m --format xml', 2, /--format must/],
-    ['--format csv', 2, /--format needs --map/],
-    ['--fields a', 2, /--fields needs --map/],
-    [EXACT, 2, /formulas needs --map/],
+    ['--format csv', 2, /need --map NAME/],
+    ['--fields a', 2, /need --map NAME/],
+    [EXACT, 2, /need --map NAME/],
   ] as const) {
     const { code, err } = await run('export', store, file, ...flags.split(' '));
     assert.match(err, message);

@@ -1,6 +1,7 @@
 /** `tangolog export --map`: writes one map as CSV or JSON Lines (docs/guides/exporting.md). */
 import { setFlagsFromString } from 'node:v8';
 import { hint, show } from '../../../common/arguments.ts';
+import { isPlain } from '../../../common/ignored-arguments.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { CsvWriter } from '../../../common/text/csv.ts';
 import type { NamedObject } from '../../../runtime/objects/hosting/directory.ts';
@@ -8,7 +9,7 @@ import type { Tango } from '../../../runtime/tango.ts';
 import { classOfObject } from '../../../tango-objects/export/classes.ts';
 import { ReplicatedMap } from '../../../tango-objects/map/replicated-map.ts';
 import { isHidden } from '../../../tango-objects/monitoring/object-info.ts';
-import { isRecord, toCell, toJsonObject } from './plain-values.ts';
+import { toCell, toJsonObject } from './plain-values.ts';
 import { type Fields, inputError, listFields } from './record.ts';
 import { KEY_FIELD, placeOf } from './record-fields.ts';
 
@@ -75,12 +76,12 @@ function rowsOf(entries: Entries, notes: Set<string>): () => Iterable<Fields> {
   };
   const unusedName = (name = 'value'): string => {
     for (const [, value] of entries)
-      if (isRecord(value) && Object.hasOwn(value, name)) return unusedName(`${name}_`);
+      if (isPlain(value) && Object.hasOwn(value, name)) return unusedName(`${name}_`);
     return name;
   };
   return function* () {
     for (const [key, value] of entries) {
-      if (!isRecord(value)) {
+      if (!isPlain(value)) {
         valueName ??= unusedName();
         notes.add(`values that are not objects are written as the field ${show(valueName)}`);
         yield { key, [valueName]: value };

@@ -9,6 +9,7 @@ import {
   type Fields,
   type FieldType,
   inputError,
+  listFields,
   type Note,
   type RecordOptions,
   showFlag,
@@ -23,6 +24,9 @@ const NOT_FINITE = /^(?:NaN|-?Infinity)$/;
 /** Converts the records of one input. */
 export class FieldConverter {
   readonly #types: readonly (readonly [string, FieldType])[];
+  /** The fields of `--type` that no record has had so far. */
+  readonly #unseen: Set<string>;
+  #firstNames: readonly string[] | undefined;
   readonly #nulls: ReadonlySet<string>;
   readonly #isDump: boolean;
   readonly #parsers: Record<Exclude<FieldType, 'string'>, (text: string) => unknown>;
@@ -30,6 +34,7 @@ export class FieldConverter {
   constructor(options: RecordOptions, note: Note) {
     const [numbers, dates] = [new NumberReader(options), new DateReader(options, note)];
     this.#types = [...(options.type ?? [])];
+    this.#unseen = new Set(options.type?.keys());
     this.#nulls = new Set(options.null);
     this.#isDump = options.unescape === true;
     this.#parsers = {
@@ -44,6 +49,7 @@ export class FieldConverter {
 
   /** Replaces the values in place. */
   convert(fields: Fields): void {
+    this.#firstNames ??= Object.keys(fields);
     if (this.#nulls.size > 0)
       for (const name of Object.keys(fields)) if (this.#isNull(fields[name])) fields[name] = null;
     // Decode AFTER matching --null, because `\\N` is the text `\N`.
@@ -53,6 +59,7 @@ export class FieldConverter {
     for (const [name, type] of this.#types) {
       const [holder, property = name] = placeOf(fields, name) ?? [];
       if (holder === undefined) continue;
+      this.#unseen.delete(name);
       const value = holder[property];
       try {
         holder[property] =
@@ -64,6 +71,14 @@ export class FieldConverter {
         throw inputError(`${text}; ${remedy}`);
       }
     }
+  }
+
+  /** Call after the last record. Throws if `--type` names a field that does not exist. */
+  end(): void {
+    const [name] = this.#unseen;
+    if (name === undefined || this.#firstNames === undefined) return;
+    const fields = `in the first record, ${listFields(name, this.#firstNames)}`;
+    throw inputError(`no record has the field ${show(name)} for --type: ${fields}`);
   }
 
   #isNull(value: unknown): boolean {

@@ -17,7 +17,7 @@ import {
   type RecordOptions,
   tooLargeError,
 } from './record.ts';
-import { isObject, placeOf } from './record-fields.ts';
+import { isObject } from './record-fields.ts';
 import { RecordKeys } from './record-keys.ts';
 
 /**
@@ -47,9 +47,6 @@ class JsonReader {
   readonly #converter: FieldConverter;
   /** Sees the tokens around the records. Without `--records` or `--entries`, it sees the first object. */
   readonly #wrapper: JsonWrapper;
-  /** The fields of `--type` that no record has had so far. */
-  readonly #unseen: Set<string>;
-  #firstNames: readonly string[] = [];
   readonly #completed: InputRecord[] = [];
   #count = 0;
   /** Whether an array of records, or the object of `--entries`, is open. */
@@ -70,7 +67,6 @@ class JsonReader {
     this.#wrapper = new JsonWrapper(options);
     this.#options = options;
     this.#builder = new ValueBuilder(options);
-    this.#unseen = new Set(options.type?.keys());
   }
 
   /** Returns the records that `chunk` completes. */
@@ -99,10 +95,7 @@ class JsonReader {
     }
     if (this.#isSingleObject)
       note('the single object becomes one record; for an entry per property, use --entries');
-    const [name] = this.#unseen;
-    if (name === undefined || this.#count === 0) return;
-    const fields = `in the first record, ${listFields(name, this.#firstNames)}`;
-    throw inputError(`no record has the field ${show(name)} for --type: ${fields}`);
+    this.#converter.end();
   }
 
   /** Whether the only object so far seems to hold the records. A second object disproves it. */
@@ -193,11 +186,7 @@ class JsonReader {
     const [line, name, fields] = [this.#startLine, this.#name, isObject(value) ? value : {}];
     this.#isSingleObject =
       this.#count === 0 && !this.#isInContainer && this.#options.key === undefined;
-    if (this.#count === 0) {
-      this.#checkFirstRecord(fields);
-      this.#firstNames = Object.keys(fields);
-    }
-    for (const typed of this.#unseen) if (placeOf(fields, typed)) this.#unseen.delete(typed);
+    if (this.#count === 0) this.#checkFirstRecord(fields);
     this.#converter.convert(fields);
     const property = name === undefined ? undefined : { name, value };
     this.#completed.push(property ? { line, fields, property } : { line, fields });

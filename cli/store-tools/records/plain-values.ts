@@ -1,13 +1,7 @@
 /** Converts values to plain JSON and to CSV cells, which other tools read (docs/guides/exporting.md). */
 import { show } from '../../../common/arguments.ts';
-import { isoTime } from '../../../common/dates.ts';
 import type { Cell } from '../../../common/text/csv.ts';
-import { classOf } from '../../../runtime/objects/values/value-class.ts';
 import { type Fields, inputError } from './record.ts';
-
-export function isRecord(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && classOf(value) === 'Object';
-}
 
 /** The row of the value, followed by the objects that contain the value. */
 type Path = readonly [row: Fields, ...unknown[]];
@@ -40,7 +34,7 @@ function simplified(value: unknown): unknown {
   if (typeof value === 'bigint' || value instanceof RegExp) return String(value);
   if (typeof value === 'number') return Number.isFinite(value) ? value : String(value);
   if (typeof value !== 'object') return value ?? null;
-  if (value instanceof Date) return isoTime(value.getTime()) ?? null;
+  if (value instanceof Date) return value.toJSON();
   if (value instanceof Map || value instanceof Set) return [...value];
   if (value instanceof ArrayBuffer) return Buffer.from(value).toString('base64');
   if (!ArrayBuffer.isView(value)) return value;

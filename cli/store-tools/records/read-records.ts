@@ -23,6 +23,7 @@ export async function* readRecords(
 ): RecordBatches {
   const chunks = decodeText(unzipped(source), options.encoding);
   const { head, all } = await peekText(chunks, (text) => /^\s*[^\s<]\s*\S/.test(text));
+  if (head === '' && options.exported) return;
   if (head.trim() === '') throw inputError('the input is empty');
   const isCsv = (options.delimiter ?? options.headerLine) !== undefined;
   if (!isCsv && MARKUP.test(head))

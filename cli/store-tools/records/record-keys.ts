@@ -77,8 +77,7 @@ function keyField(fields: Fields, name: string, mayBeBoolean = false): unknown {
     );
   }
   if (typeof key === 'string' || typeof key === 'number' || typeof key === 'bigint') return key;
-  if (key instanceof Date || Array.isArray(key)) return key;
-  if (mayBeBoolean && typeof key === 'boolean') return key;
-  const text = `the key must be a string, a number, a bigint, a date or an array: ${name}=${show(key)}`;
+  if (key instanceof Date || (mayBeBoolean && typeof key === 'boolean')) return key;
+  const text = `the key must be a string, a number, a bigint or a date: ${name}=${show(key)}`;
   throw inputError(text + pathRemedy(name, key));
 }

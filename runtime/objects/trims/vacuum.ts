@@ -188,11 +188,10 @@ class VacuumPass {
   /** Throws ERR_UNSUPPORTED if an entry from `log.append` is below `end`. No checkpoint would preserve it. */
   *rejectRawEntries(end: Position): Procedure<void> {
     const position = yield* firstRawEntry(this.#context.client, this.#checkedTo, end);
-    if (position < end) {
-      const text = `the log has entries from log.append, which a vacuum would remove: position=${position}`;
-      throw new TangoError('ERR_UNSUPPORTED', `${text}; remove them with tango.forget() first`);
-    }
-    this.#checkedTo = Math.max(this.#checkedTo, end);
+    this.#checkedTo = Math.max(this.#checkedTo, position);
+    if (position === end) return;
+    const text = `the log has entries from log.append, which a vacuum would remove: position=${position}`;
+    throw new TangoError('ERR_UNSUPPORTED', `${text}; remove them with tango.forget() first`);
   }
 }
 
