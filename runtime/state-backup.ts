@@ -44,5 +44,6 @@ async function vacuumCopy(source: Views, copy: Views): Promise<void> {
 }
 
 function warn(what: string): void {
-  process.emitWarning(`the backup has history ${what}`, 'TangoWarning', 'TANGO_HISTORY_RETAINED');
+  const options = { type: 'TangoWarning', code: 'TANGO_HISTORY_RETAINED' };
+  process.emitWarning(`the backup retains the history ${what}`, options);
 }

@@ -107,13 +107,12 @@ function exportTo(
   hasEndMarker = true,
 ): UseStore<Exported> {
   return async (snapshot, tango, store) => {
-    const { shape } = store;
     const objects = snapshot.named().filter((object) => !isLockTable(object));
     const missing: string[] = [];
     const onSkipped = ({ name, type }: NamedObject, { message }: Error): void => {
       missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
     };
-    const sizes = { ...shape, logBytes: limitOf(shape) };
+    const sizes = { ...store.shape, logBytes: limitOf(store.shape) };
     const notes = new Set<string>();
     const lines = map
       ? recordLines(tango, objects, map, notes)

@@ -1,4 +1,7 @@
-/** Tests `tangolog export --map`, and that `import --exported` reads its files back. */
+/**
+ * Tests `tangolog export --map`, and that `import --exported` reads its files back. The command calls
+ * setFlagsFromString(), so the runner gives this file its own process.
+ */
 import { deepStrictEqual } from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

@@ -15,6 +15,8 @@ import { KEY_FIELD, placeOf } from './record-fields.ts';
 
 /** The most columns that Excel reads. Records that use ids as field names would have one for each id. */
 const COLUMNS_MAX = 16_384;
+/** V8 would enlarge its young generation, and may take the rows for long-lived. Each adds a fifth of RSS. */
+const SMALL_HEAP = '--semi-space-growth-factor=1 --no-allocation-site-pretenuring';
 
 export interface MapExportOptions {
   readonly map: string;
@@ -32,8 +34,7 @@ export async function* recordLines(
   { map, format, fields, escapeFormulas }: MapExportOptions,
   notes: Set<string>,
 ): AsyncGenerator<string> {
-  // V8 sometimes decides that the rows are long-lived, which raises the peak RSS by half.
-  if (!process.versions.bun) setFlagsFromString('--no-allocation-site-pretenuring');
+  if (!process.versions.bun) setFlagsFromString(SMALL_HEAP);
   const rows = rowsOf(await openMap(tango, objects, map), notes);
   if (fields) checkNames(rows(), fields);
   const csv = format === 'csv' ? new CsvWriter(escapeFormulas) : undefined;
@@ -53,11 +54,11 @@ export async function* recordLines(
 async function openMap(tango: Tango, all: readonly NamedObject[], name: string): Promise<Entries> {
   const objects = all.filter((object) => !isHidden(object));
   const names = objects.map((one) => one.name);
-  const object = objects[names.indexOf(name)];
-  if (object === undefined) {
+  if (!names.includes(name)) {
     const remedy = names.length === 0 ? '' : hint(name, names);
     throw new TangoError('ERR_NO_OBJECT', `there is no map ${show(name)}${remedy}`);
   }
+  const object = objects[names.indexOf(name)];
   const { type } = classOfObject(object);
   if (!(type?.prototype instanceof ReplicatedMap)) {
     const text = `the object is not a map: name=${show(name)}, class=${object.type}`;

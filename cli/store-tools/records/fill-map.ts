@@ -27,11 +27,11 @@ export class MapFiller {
   }
 
   /** Adds the records. The previous call must have finished. After an error, the map must be discarded. */
-  async add(records: readonly InputRecord[]): Promise<void> {
+  async add(records: readonly InputRecord[], values: readonly unknown[]): Promise<void> {
     for (let start = 0; start < records.length; start += PENDING_MAX) {
       const [first, batch] = [this.count, records.slice(start, start + PENDING_MAX)];
-      const keys = batch.map((record) => this.#register(record));
-      const changes = batch.map((record, index) => this.#map.set(keys[index], record.value));
+      const keys = batch.map((record, index) => this.#register(record, values[start + index]));
+      const changes = keys.map((key, index) => this.#map.set(key, values[start + index]));
       await Promise.all(changes).catch(async () => {
         for (const [index, result] of (await Promise.allSettled(changes)).entries())
           if (result.status === 'rejected') throw this.#atRecord(first + index, result.reason);
@@ -42,11 +42,11 @@ export class MapFiller {
   }
 
   /** Counts a record, and returns its key. */
-  #register(record: InputRecord): unknown {
+  #register(record: InputRecord, value: unknown): unknown {
     this.#lines.push(record.line);
     try {
       const key = this.#keys.of(record, this.count);
-      this.#reserve?.(key, record.value);
+      this.#reserve?.(key, value);
       return key;
     } catch (error) {
       throw this.#atRecord(this.count - 1, error);

@@ -13,7 +13,7 @@ import type { Fill } from './add-map.ts';
 import { MapFiller } from './fill-map.ts';
 import { type RecordInput, readRecords } from './read-records.ts';
 import { atLine, type InputRecord, inputError, type RecordOptions } from './record.ts';
-import { withValue } from './record-fields.ts';
+import { storedValue } from './record-fields.ts';
 import { RecordKeys } from './record-keys.ts';
 
 /** Limits the changes before the first checkpoint. In the heap, a short record is several times larger. */
@@ -56,7 +56,8 @@ export async function importRecords(
     const filler = new MapFiller(map, keys, reserve);
     const describe = (): string => `imported ${count(filler.count, 'record')}`;
     for (; !next.done && !signal?.aborted; next = await batches.next()) {
-      await filler.add(next.value.map((record) => withValue(record, options, note)));
+      const values = next.value.map((record) => storedValue(record, options, note));
+      await filler.add(next.value, values);
       report?.(describe);
     }
     if (signal?.aborted) throw new TangoError('ERR_ABORTED', 'the import was interrupted');

@@ -27,21 +27,21 @@ export function placeOf(fields: Fields, name: string): Place | undefined {
   return place;
 }
 
-/** Adds the value to store, by applying `--exported`, `--omit-empty` and `--value` in this order. */
-export function withValue(record: InputRecord, options: RecordOptions, note: Note): InputRecord {
+/** Returns the value to store. It applies `--exported`, `--omit-empty` and `--value`, in this order. */
+export function storedValue(record: InputRecord, options: RecordOptions, note: Note): unknown {
   const { exported, omitEmpty, value: name } = options;
-  let value = record.property ? record.property.value : record.fields;
-  if (!isObject(value)) return { ...record, value };
+  let { fields, property } = record;
+  if (property && property.value !== fields) return property.value;
   if (exported || omitEmpty) {
-    const fields = Object.entries(value).flatMap(([field, content]) => {
-      if ((exported && field === 'key') || (omitEmpty && (content ?? '') === '')) return [];
-      return [[exported && KEY_FIELD.test(field) ? field.slice(0, -1) : field, content]];
+    const pairs = Object.entries(fields).flatMap(([field, value]) => {
+      if ((exported && field === 'key') || (omitEmpty && (value ?? '') === '')) return [];
+      return [[exported && KEY_FIELD.test(field) ? field.slice(0, -1) : field, value]];
     });
-    value = Object.fromEntries(fields);
+    fields = Object.fromEntries(pairs);
   }
-  if (name && Object.hasOwn(value as Fields, name)) value = (value as Fields)[name];
-  else if (name) note(`records without the field ${show(name)} are stored as objects`);
-  return { ...record, value };
+  if (name && Object.hasOwn(fields, name)) return fields[name];
+  if (name) note(`records without the field ${show(name)} are stored as objects`);
+  return fields;
 }
 
 /** Suggests the path of the only property of `value`, as in MongoDB's `{"$oid":…}`, or returns ''. */

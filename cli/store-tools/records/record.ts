@@ -20,8 +20,6 @@ export interface InputRecord {
   readonly fields: Fields;
   /** With `--entries`, the property that holds the record. Only a value that is an object has fields. */
   readonly property?: { readonly name: string; readonly value: unknown };
-  /** The value to store, which withValue() adds. */
-  readonly value?: unknown;
 }
 
 /** Readers yield the records of a whole chunk, because a promise per record costs as much as parsing it. */
