@@ -84,6 +84,30 @@ compare('names a metric that some trials lack', async () => {
   );
 });
 
+compare('matches points that ran alike, however their knobs were given', async () => {
+  const runOf = (cores: number, point: Omit<Point, 'workload'>): RunFile => ({
+    ...A,
+    machine: { ...A.machine, cores },
+    points: A.points.map((one) => ({ ...one, ...point, knobs: { ...one.knobs, ...point.knobs } })),
+  });
+  const requested = { actorThreads: 0 };
+  // Version 0.3.0 records the 0 that stands for the default.
+  const old = runOf(16, { knobs: requested });
+  const fixed = runOf(16, { knobs: { actorThreads: 4 } });
+  for (const [a, b] of [
+    [old, runOf(16, { knobs: { actorThreads: 4, chains: 1 }, requested })],
+    [old, runOf(2, { knobs: { actorThreads: 1 }, requested })],
+    [old, fixed],
+    [fixed, runOf(2, { knobs: { actorThreads: 4 } })],
+  ]) {
+    const { lines, refusal } = await compared(a, b, { anyway: true });
+    assert.is(refusal, '');
+    assert.match(lines.join(' '), ' actor-threads=4 ');
+  }
+  const { refusal } = await compared(old, runOf(16, { knobs: { actorThreads: 2 } }));
+  assert.match(refusal, '--actor-threads is 4 in A and 2 in B');
+});
+
 compare('prints in 100 columns', async () => {
   const knobs = {
     clients: 1,

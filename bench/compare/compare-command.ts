@@ -19,6 +19,7 @@ import { isCoreToCore } from '../sweep/core-to-core.ts';
 import { loadWorkloads } from '../sweep/load-workloads.ts';
 import { RUN_FORMAT, type RunFile, type RunTrial } from '../sweep/run-file.ts';
 import {
+  hasChains,
   type KnobValue,
   type Point,
   TARGET_RATE,
@@ -270,18 +271,24 @@ interface CommonPoint {
 export function commonPoints(a: RunFile, b: RunFile): CommonPoint[] {
   const trialsOf = ({ trials }: RunFile, index: number) =>
     trials.filter(({ point }) => point === index);
-  const keyOf = ({ workload, knobs, rate, properties }: Point) =>
-    JSON.stringify([workload, rate, Object.entries({ ...knobs, ...properties }).sort()]);
-  const indexInB = new Map(b.points.map((point, index) => [keyOf(point), index]));
+  const indexInB = new Map(b.points.flatMap((point, i) => keysOf(point).map((key) => [key, i])));
   const common = a.points
     .map((point, index) => ({
       point,
       a: trialsOf(a, index),
-      b: trialsOf(b, indexInB.get(keyOf(point)) ?? -1),
+      b: trialsOf(b, keysOf(point).flatMap((key) => indexInB.get(key) ?? [])[0]),
     }))
     .filter((one) => one.a.length > 0 && one.b.length > 0);
   if (common.length > 0) return common;
   throw new UsageError(explainNoCommonPoint(a, b));
+}
+
+/** Points match if they ran with the same knobs, or requested the same on machines with other defaults. */
+function keysOf({ workload, knobs, requested, rate, properties }: Point): string[] {
+  const all = { ...knobs, ...properties, chains: hasChains(knobs) ? undefined : knobs.chains };
+  return [all, { ...all, ...requested }].map((one) =>
+    JSON.stringify([workload, rate, Object.entries(one).sort()]),
+  );
 }
 
 function explainNoCommonPoint(a: RunFile, b: RunFile): string {
@@ -384,7 +391,7 @@ export async function readRun(folder: string): Promise<RunFile> {
   const points = file.points.map((stored) => {
     const point = { ...(file.rate !== undefined && { rate: file.rate }), ...stored };
     const workload = workloads.find(({ name }) => name === point.workload);
-    return workload === undefined ? point : pointOf(workload, point.knobs, point);
+    return workload ? pointOf(workload, point.knobs, point, file.machine.cores) : point;
   });
   return { ...file, points };
 }

@@ -4,7 +4,7 @@
  *   Section ── the reader selects one ──▶ Chart ── side by side ──▶ Panel ──▶ Curve
  */
 
-import type { Knob, MeasuredPoint, MeasuredPoints } from '../sweep/measured-run.ts';
+import type { Knob, MeasuredPoint, MeasuredPoints, MeasuredRun } from '../sweep/measured-run.ts';
 import type { KnobValue } from '../sweep/trial.ts';
 import { knobValue, TARGET_RATE } from '../sweep/trial.ts';
 import {
@@ -25,6 +25,15 @@ export interface Section {
   readonly charts: readonly Chart[];
   /** The index of the chart that is shown initially. Defaults to 0. */
   readonly first?: number;
+  readonly results?: Results;
+}
+
+/** The data from which page.ts charts any metric. A chart for each metric and knob would be much larger. */
+export interface Results extends Omit<MeasuredRun, 'file'> {
+  /** The metrics that the reader can select. `Section.charts` show the first. */
+  readonly metrics: string[];
+  /** The knob of each of `Section.charts`. */
+  readonly knobs: readonly string[];
 }
 
 export interface Chart {
@@ -212,5 +221,5 @@ export function metricAxis(name: string, run?: MeasuredPoints): Axis {
   const operations =
     run && name === 'rate_per_s' && operationsIn(run.points.map(({ point }) => point));
   const label = operations || describeMetric(name);
-  return { name, label: capitalize(label) };
+  return { name, label: capitalize(label), ...(name.endsWith('_percent') && { scale: 'linear' }) };
 }

@@ -16,6 +16,7 @@ import {
 import { fixedValues, knobValue, targetRates } from '../sweep/trial.ts';
 import { warmUpWarnings } from '../sweep/warm-up-text.ts';
 import type { PaperResults } from './paper-section.ts';
+import { ABORTS } from './sweep-sections.ts';
 import { describePauses, outagesOf } from './timeline-section.ts';
 import {
   capitalize,
@@ -43,8 +44,17 @@ export function titleOf({ file, varying }: MeasuredRun, paper?: PaperResults): s
   return capitalize(`${workload === 'failover' ? workload : operationsOf(workload)}${by}`);
 }
 
-/** Describes the outage if a thread failed, and otherwise the rate. Returns undefined if there is neither. */
+/** Gives the main result, and the range of the aborts over the points if the workload counts them. */
 export function headlineOf(run: MeasuredRun): string | undefined {
+  const aborts = run.points.flatMap(({ metrics }) => metrics[ABORTS]?.median ?? []);
+  if (aborts.length === 0) return describeResult(run);
+  const { min, max } = spreadOf(aborts);
+  const range = [...new Set([min, max].map((value) => showMetric(value, ABORTS)))].join(' to ');
+  return `${describeResult(run) ?? ''} Aborted attempts: ${range}.`;
+}
+
+/** Describes the outage if a thread failed, and otherwise the rate. Returns undefined if there is neither. */
+function describeResult(run: MeasuredRun): string | undefined {
   const outage = describeOutage(run);
   const best = fastestPoint(run);
   if (outage !== undefined || best === undefined) return outage;
@@ -108,13 +118,13 @@ function describePoint(
 }
 
 /** Describes which knobs varied, which were fixed, and how often each point was measured. */
-export function describeRun({ file, varying }: MeasuredRun, paper?: PaperResults): string {
-  const { points, repeats, seconds } = file;
+export function describeRun(run: MeasuredRun, paper?: PaperResults): string {
+  const { file, varying } = run;
+  const { points } = file;
   if (points.length === 0) {
     const names = listWords(paper?.experiments.map(({ name }) => name) ?? []);
     return names === '' ? 'This report has no measurements.' : `Experiments that ran: ${names}.`;
   }
-  const trials = `${count(repeats, 'trial')} of ${seconds} s${points.length > 1 ? ' each' : ''}`;
   const rates = targetRates(points);
   const paced =
     rates.length > 1
@@ -124,14 +134,26 @@ export function describeRun({ file, varying }: MeasuredRun, paper?: PaperResults
   const varied = varying.map(
     ({ name, values }) => `${wordsOf(name)} ${listWords(values.map((one) => showKnob(name, one)))}`,
   );
-  const fixed = Object.entries(fixedValues(points, 'knobs')).map(
-    ([name, value]) => `${wordsOf(name)} ${showKnob(name, value)}`,
-  );
+  // For `ycsb`, a `warmUpMs` of 0 stands for the default rule. The table has the real durations.
+  const fixed = Object.entries(fixedValues(points, 'knobs'))
+    .filter(([name, value]) => name !== 'warmUpMs' || value !== 0 || points[0].workload !== 'ycsb')
+    .map(([name, value]) => `${wordsOf(name)} ${showKnob(name, value)}`);
   return [
-    `${count(points.length, 'point')} with ${trials}, ${load}.`,
+    `${describeTrials(run)}, ${load}.`,
     varied.length > 0 ? `Varied: ${varied.join('; ')}.` : '',
     fixed.length > 0 ? `Fixed: ${fixed.join(', ')}.` : '',
   ].join(' ');
+}
+
+/** Counts the successful trials, as in `4 points with 2 trials and 5 points with 1 trial of 1 s each`. */
+function describeTrials({ file, points }: MeasuredRun): string {
+  const counts = points.map(({ trials }) => trials.length).sort((a, b) => b - a);
+  while (counts.length < file.points.length) counts.push(0);
+  const groups = [...new Set(counts)].map((trials) => {
+    const { length } = counts.filter((one) => one === trials);
+    return `${count(length, 'point')} with ${count(trials, 'trial')}`;
+  });
+  return `${listWords(groups)} of ${file.seconds} s${counts.length > 1 ? ' each' : ''}`;
 }
 
 export function factsOf({ file }: MeasuredRun, paper?: PaperResults): Fact[] {
@@ -201,10 +223,12 @@ export function warningsOf({ file, points }: MeasuredRun, paper?: PaperResults):
     const where = `${loads.length} of ${count(done.length, 'trial')}, up to ${percent(spreadOf(loads).max)}`;
     warnings.push(`Other processes used over ${percent(SHARE_MIN)} of the CPU in ${where}.`);
   }
-  if (repeats < REPEATS_MIN && done.length > 0) {
-    warnings.push(
-      `Each point was measured ${repeats === 1 ? 'once' : 'twice'}, so differences may be noise.`,
-    );
+  const few = points.map((point) => point.trials.length).filter((n) => n < REPEATS_MIN);
+  if (few.length > 0) {
+    const some = count(few.length, 'point was', 'points were');
+    const which = few.length < file.points.length ? some : 'Each point was';
+    const times = ['once', 'twice'].filter((_word, i) => few.includes(i + 1)).join(' or ');
+    warnings.push(`${which} measured ${times}, so differences may be noise.`);
   }
   return warnings;
 }

@@ -12,6 +12,8 @@ import {
   type Panel,
   type Section,
 } from './chart.ts';
+import { chartHtml } from './html.ts';
+import { knobChart } from './knob-chart.ts';
 
 /** The DOM's own types are not used, because they would declare globals such as `name` in every module. */
 interface Element {
@@ -19,7 +21,7 @@ interface Element {
   readonly children: ArrayLike<Element>;
   readonly clientWidth: number;
   readonly selectedIndex: number;
-  hidden: boolean;
+  innerHTML: string;
   ariaSort: string | null;
   querySelectorAll(selector: string): Iterable<Element>;
   replaceChildren(...children: unknown[]): void;
@@ -33,18 +35,24 @@ const TICK_WIDTH = 110;
 const LINE_WIDTHS = { solid: 2, dashed: 2, steps: 2, thin: 1, thick: 3.5 };
 
 export function start(sections: readonly Section[]): void {
-  for (const { id, charts } of sections) {
-    const [list] = document.querySelectorAll(`#${id} select`);
+  for (const { id, charts, results } of sections) {
+    const [list] = document.querySelectorAll(`#${id} [name=chart]`);
+    const [metrics] = document.querySelectorAll(`#${id} [name=metric]`);
+    const [figure] = document.querySelectorAll(`#${id} .chart`);
+    let markup = '';
     const show = () => {
       const selected = list?.selectedIndex ?? 0;
-      const figures = [...document.querySelectorAll(`#${id} .chart`)];
-      for (const [index, figure] of figures.entries()) figure.hidden = index !== selected;
-      for (const [index, target] of [...figures[selected].querySelectorAll('.plot')].entries()) {
-        target.replaceChildren(draw(charts[selected].panels[index], target.clientWidth));
+      const metric = results?.metrics[metrics?.selectedIndex];
+      const chart = metric ? knobChart(results, results.knobs[selected], metric) : charts[selected];
+      const { text } = chartHtml(chart);
+      // A resize keeps the elements, because the page would scroll while they are empty.
+      if (text !== markup) figure.innerHTML = markup = text;
+      for (const [index, target] of [...figure.querySelectorAll('.plot')].entries()) {
+        target.replaceChildren(draw(chart.panels[index], target.clientWidth));
       }
     };
     show();
-    list?.addEventListener('change', show);
+    for (const select of [list, metrics]) select?.addEventListener('change', show);
     window.addEventListener('resize', show);
   }
   makeTableSortable();

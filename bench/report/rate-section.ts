@@ -30,7 +30,7 @@ export function rateSection(run: MeasuredRun): Section {
   const caption = [
     'Each line joins the targets in ascending order. Latency is measured from the scheduled start.',
     BEHIND_CAPTION,
-    run.file.repeats > 1 ? 'Points are medians; faint dots are single repeats.' : '',
+    run.repeats > 1 ? 'Points are medians; faint dots are single repeats.' : '',
   ].join(' ');
   return {
     ...section,

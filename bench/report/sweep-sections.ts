@@ -19,13 +19,13 @@ import {
   facetPanels,
   mainKnob,
   metricPanels,
-  type Panel,
   type Section,
 } from './chart.ts';
-import { BEHIND_CAPTION } from './rate-section.ts';
+import { knobChart } from './knob-chart.ts';
 import { capitalize, describeMetric, latencySubject, showKnob, wordsOf } from './words.ts';
 
 const RATE = 'rate_per_s';
+export const ABORTS = 'aborted_percent';
 /** The main metric of a workload that kills threads: the time without operations after a kill. */
 const GAP = 'gap_median_ms';
 /** A percentile is unreliable if fewer values than this lie above it. */
@@ -39,7 +39,7 @@ function isPaced({ file }: MeasuredRun): boolean {
 
 /** Plots latency against throughput. Has no charts if the run had a target rate or only one point. */
 export function loadSection(run: MeasuredRun): Section {
-  const { repeats } = run.file;
+  const { repeats } = run;
   const along = mainKnob(run);
   const labels = along ? `, labelled with the ${wordsOf(along.name)}` : '';
   const points =
@@ -53,25 +53,26 @@ export function loadSection(run: MeasuredRun): Section {
   return { id: 'load', title: 'Throughput and latency', choice: 'Latency', charts };
 }
 
-/** Plots the main metric against each knob, for example the rate by clients, by window and by link. */
+/** Plots the main metric against each knob, and lets the reader select any other metric. */
 export function knobSection(run: MeasuredRun): Section {
-  const metric = mainMetric(run);
-  const spread =
-    run.file.repeats === 1
-      ? 'Each point was measured once.'
-      : 'Points are medians, and bars span the minimum and maximum of the repeats.';
-  const points = run.points.some(({ isBehind }) => isBehind)
-    ? `${spread} ${BEHIND_CAPTION}`
-    : spread;
-  const rank = ({ name, isNumeric }: Knob) => (name === 'clients' ? 0 : isNumeric ? 1 : 2);
-  const knobs = run.varying.toSorted((a, b) => rank(a) - rank(b));
-  const charts = knobs.map((knob) => {
-    const [name, panels] = [wordsOf(knob.name), metricPanels(run, knob, metric)];
-    if (metric !== RATE || name !== 'clients') return { name, panels, caption: points };
-    const caption = `${points} The dotted line scales the best starting rate by the number of clients.`;
-    return { name, panels: panels.map(withLinearGrowth), caption };
-  });
-  return { id: 'knobs', title: 'Effect of each knob', choice: 'By', charts };
+  const metrics = [...new Set([mainMetric(run), ...metricNames(run)])];
+  const knobs = knobsFrom(run, 'clients');
+  const charts = knobs.map((name) => knobChart(run, name, metrics[0]));
+  const points = run.points.map((point) => ({ ...point, trials: [] }));
+  const results = { points, varying: run.varying, repeats: run.repeats, metrics, knobs };
+  return { id: 'knobs', title: 'Effect of each knob', choice: 'By', charts, results };
+}
+
+/** Has no charts unless the workload counts its aborts. */
+export function abortSection(run: MeasuredRun): Section {
+  const charts = knobsFrom(run, 'keys').map((name) => knobChart(run, name, ABORTS));
+  return { id: 'aborts', title: 'Aborted attempts', choice: 'By', charts };
+}
+
+/** Returns the names of the varying knobs: `first`, then the numeric ones, then the others. */
+function knobsFrom({ varying }: MeasuredRun, first: string): string[] {
+  const rank = ({ name, isNumeric }: Knob) => (name === first ? 0 : isNumeric ? 1 : 2);
+  return varying.toSorted((a, b) => rank(a) - rank(b)).map(({ name }) => name);
 }
 
 /**
@@ -84,27 +85,15 @@ function mainMetric(run: MeasuredRun): string {
   return [...tails, GAP, RATE].find((name) => names.includes(name)) ?? names[0] ?? RATE;
 }
 
-/** Adds a line on which the rate is proportional to the clients, from the best rate of the fewest clients. */
-function withLinearGrowth(panel: Panel): Panel {
-  const starts = panel.curves.map(({ points }) => points[0]);
-  const [start] = starts.sort((a, b) => Number(a.x) - Number(b.x) || b.y - a.y);
-  const guide = (panel.x.ticks ?? []).map((x) => ({
-    x,
-    y: (start.y * Number(x)) / Number(start.x),
-  }));
-  return { ...panel, guide };
-}
-
 /**
  * Plots latency by percentile, from the histograms in `folder`. A run with a target rate also gets curves
  * for the service time, which excludes the time by which an operation started late.
  */
 export function percentileSection(run: MeasuredRun, folder: string): Section {
-  const { repeats, points: planned } = run.file;
   const hasTarget = isPaced(run);
   const caption = [
-    repeats > 1 ? 'Curves are medians of the repeats.' : '',
-    `A curve ends at the last percentile that has at least ten ${latencySubject(planned)} above it.`,
+    run.repeats > 1 ? 'Curves are medians of the repeats.' : '',
+    `A curve ends at the last percentile that has at least ten ${latencySubject(run.file.points)} above it.`,
     hasTarget
       ? 'Latency (solid) is measured from the scheduled start, service time (dashed) from the actual start.'
       : '',

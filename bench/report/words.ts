@@ -77,6 +77,7 @@ const COUNTED: Readonly<Record<string, string>> = {
   calls: 'call',
   replicas: 'replica',
   units: 'unit',
+  chains: 'chain',
   keys: 'key',
   streams: 'stream',
   entries: 'entry',
@@ -161,6 +162,22 @@ export function showExactly(value: number, metric: string): string {
 /** Formats a metric's name without its unit: `latency_p99_us` becomes `latency p99`. */
 export function metricName(metric: string): string {
   return metric.slice(0, metric.length - unitOf(metric)[0].length).replaceAll('_', ' ');
+}
+
+/**
+ * Returns headings for metrics that differ from each other and from `others`. A metric whose short name is
+ * ambiguous keeps its unit, as in `lag_ms` and `lag_bytes`.
+ */
+export function headingsOf(
+  metrics: string[],
+  others: string[] = [],
+  nameOf = describeMetric,
+): string[] {
+  const names = metrics.map((name) => nameOf(name) + (name.endsWith('_percent') ? ', %' : ''));
+  return metrics.map((metric, i) => {
+    if ([...others, ...names].filter((name) => name === names[i]).length === 1) return names[i];
+    return others.includes(metric) ? `${metric} (result)` : metric;
+  });
 }
 
 /** Names a metric for an axis, a column or a sentence: `median latency`, `p99.9 service time`. */

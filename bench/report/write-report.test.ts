@@ -40,7 +40,13 @@ function sectionsOf(html: string): Section[] {
 /** For each shape of a run: the sections of its report, and sentences that the report contains. */
 for (const [name, sections, ...sentences] of [
   ['single', 'percentiles', 'Each point was measured once, so differences may be noise.'],
-  ['interrupted', 'load knobs percentiles', 'Incomplete: 28 of 45 trials are missing'],
+  [
+    'interrupted',
+    'load knobs percentiles',
+    'Incomplete: 28 of 45 trials are missing',
+    '3 points with 5 trials, 1 point with 2 trials and 5 points with 0 trials of 1 s each',
+    '1 point was measured twice, so differences may be noise.',
+  ],
   [
     'rate',
     'knobs percentiles',
@@ -209,6 +215,52 @@ report('warns of failed and disturbed trials', async () => {
   assert.match(text, /This trial failed: x\./);
 });
 
+report('speaks of no medians if a sweep was interrupted after its first repeat', async () => {
+  const { file, histograms } = syntheticRun({ ...shapes.interrupted, trialsDone: 45 });
+  const trials = file.trials.filter(({ repeat }) => repeat === 1);
+  const text = textOf(await reportOf({ file: { ...file, trials }, histograms }));
+  assert.match(text, 'Each point was measured once, so differences may be noise.');
+  assert.match(text, '9 points with 1 trial of 1 s each');
+  assert.not.match(text, /medians|of the repeats/);
+});
+
+/** Returns a run of transactions with results of its own, one of which has markup in its name. */
+function withAborts(keys: number[]): SyntheticRun {
+  const knobs = { clients: [2], keys, window: keys.length > 1 ? [1, 64] : [1] };
+  const { file, histograms } = syntheticRun({ workload: 'transactions', knobs, repeats: 1 });
+  const trials = file.trials.map((trial) => {
+    const count = Number(file.points[trial.point].knobs.keys);
+    const own = { aborted: 7, aborted_percent: 400 / count, lag_ms: count, '<img>_bytes': 1 };
+    return { ...trial, figures: { ...trial.figures, ...own } };
+  });
+  return { file: { ...file, trials }, histograms };
+}
+
+report('starts with the aborts by keys, and names them even for a single point', async () => {
+  const html = await reportOf(withAborts([10, 100]));
+  const [{ id, charts }] = sectionsOf(html);
+  const [{ x, y, curves }] = charts[0].panels;
+  assert.equal([id, x.name, y.name, y.scale], ['aborts', 'keys', 'aborted_percent', 'linear']);
+  assert.is(curves[0].points.map((point) => `${point.x}=${point.y}`).join(), '10=40,100=4');
+  assert.match(textOf(html), 'Aborted attempts: 4 % to 40 %.');
+  assert.match(textOf(await reportOf(withAborts([10]))), 'Aborted attempts: 40 %.');
+});
+
+report(
+  'draws whole curves over the replicas of one chain, and names the actor threads',
+  async () => {
+    const { points } = await select('append', '--replicas=1,2,3', '--chains=1', '--clients=1,2');
+    const { file, histograms } = syntheticRun({ ...shapes.interrupted, repeats: 1, trialsDone: 6 });
+    const html = await reportOf({ file: { ...file, points }, histograms });
+    const [, { charts }] = sectionsOf(html);
+    const lengths = charts.map(
+      ({ name, panels }) => `${name} ${panels[0].curves.map(({ points }) => points.length)}`,
+    );
+    assert.equal(lengths, ['clients 2,2,2', 'replicas 3,3']);
+    assert.match(textOf(html), /Fixed: .* actor threads [1-9]\d*, batch 1, chains 1\./);
+  },
+);
+
 report('writes a page for a run that was interrupted before its first trial', async () => {
   const { file, histograms } = syntheticRun({ ...shapes.interrupted, trialsDone: 0 });
   const html = await reportOf({ file, histograms });
@@ -281,6 +333,33 @@ inBrowser('draws a cross for each point that fell behind', async () => {
     marks.map((mark) => mark.match(/<path/g)?.length),
     [1, 2, 1, 2],
   );
+  assert.not.match(stderr, /CONSOLE/);
+});
+
+inBrowser('draws every result against every knob', async () => {
+  const page = (await reportOf(withAborts([10, 100]))).replace(/<meta http-equiv[^>]+>/, '');
+  const { stdout, stderr } = await open(`${page}<script>
+    const [results, knobs] = document.querySelectorAll('#knobs select');
+    const seen = [];
+    for (const result of results.options) for (const knob of knobs.options) {
+      result.selected = knob.selected = true;
+      (knob.index ? knobs : results).dispatchEvent(new Event('change'));
+      const plot = document.querySelector('#knobs .plot');
+      seen.push(result.text + ': ' + plot.ariaLabel + ' ' + plot.querySelectorAll('circle').length);
+    }
+    document.title = seen.join('|');
+  </script>`);
+  const expected = [
+    ...['rate: Transactions', 'median latency: Median latency', 'p99 latency: P99 latency'],
+    ...[
+      'count: Count',
+      'aborted: Aborted',
+      'aborted, %: Aborted',
+      'lag: Lag',
+      '&lt;img&gt;: &lt;img&gt;',
+    ],
+  ].flatMap((chart) => [`${chart} by keys 4`, `${chart} by window 4`]);
+  assert.equal(/<title>(.*?)<\/title>/.exec(stdout)?.[1].split('|'), expected);
   assert.not.match(stderr, /CONSOLE/);
 });
 

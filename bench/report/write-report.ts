@@ -13,17 +13,16 @@ import { type ResultsFolder, TARGET_COLUMN } from '../sweep/results-folder.ts';
 import type { RunFile } from '../sweep/run-file.ts';
 import { fixedValues, knobValue } from '../sweep/trial.ts';
 import { summarizeWarmUp } from '../sweep/warm-up-text.ts';
-import type { Chart, Section } from './chart.ts';
+import type { Section } from './chart.ts';
 import { describeRun, factsOf, headlineOf, notesOf, titleOf, warningsOf } from './header.ts';
+import { type Content, chartHtml, Html, html } from './html.ts';
 import { PALETTE } from './palette.ts';
 import { type ExperimentResults, type PaperResults, paperSection } from './paper-section.ts';
 import { rateSection } from './rate-section.ts';
-import { knobSection, loadSection, percentileSection } from './sweep-sections.ts';
+import { abortSection, knobSection, loadSection, percentileSection } from './sweep-sections.ts';
 import { timelineSection } from './timeline-section.ts';
 import { warmUpSection } from './warm-up-section.ts';
-import { capitalize, describeMetric, showExactly, showKnob, wordsOf } from './words.ts';
-
-const RING_CAPTION = 'A ring marks a point whose rate was still rising after the warm-up.';
+import { capitalize, headingsOf, showExactly, showKnob, wordsOf } from './words.ts';
 
 /** Writes the report into the folder that has the run's histograms. */
 export async function writeReport(
@@ -34,9 +33,8 @@ export async function writeReport(
   const run = summarizeRun(file);
   const sections = [
     ...(paper ? [paperSection(run, paper)] : []),
-    ...[timelineSection, rateSection, loadSection, knobSection, percentileSection].map((build) =>
-      build(run, folder.path),
-    ),
+    ...[timelineSection, rateSection, abortSection, loadSection, knobSection].map((of) => of(run)),
+    percentileSection(run, folder.path),
     warmUpSection(run),
   ].filter(({ charts }) => charts.some(({ panels }) => panels.length > 0));
   const bundle = await readFile(new URL('./page.js', import.meta.url), 'utf8');
@@ -69,28 +67,6 @@ ${paper?.experiments.map(resultsTable)}
 </html>
 `;
   await folder.replace('report.html', page.text);
-}
-
-/** Markup, which `html` does not escape. */
-class Html {
-  readonly text: string;
-
-  constructor(text: string) {
-    this.text = text;
-  }
-}
-
-type Content = Html | string | number | false | undefined | readonly Content[];
-
-/** A template tag that escapes text, joins arrays, and omits `false` and `undefined`. */
-function html(parts: TemplateStringsArray, ...values: Content[]): Html {
-  const render = (value: Content): string => {
-    if (value instanceof Html) return value.text;
-    if (Array.isArray(value)) return value.map(render).join('');
-    if (value === false || value === undefined) return '';
-    return String(value).replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`);
-  };
-  return new Html(parts.map((part, index) => part + render(values[index])).join(''));
 }
 
 function listHtml(className: string, sentences: readonly string[]): Content {
@@ -129,25 +105,25 @@ ${content}
 </section>`;
 }
 
-function sectionHtml({ id, title, choice, charts, first = 0 }: Section): Html {
-  const options = charts.map(
-    ({ name }, i) => html`<option${i === first && ' selected'}>${name}</option>`,
+function sectionHtml({ id, title, choice, charts, first = 0, results }: Section): Html {
+  const metrics = results && selectHtml('metric', 'Result', headingsOf(results.metrics), 0);
+  const list = selectHtml(
+    'chart',
+    choice,
+    charts.map(({ name }) => name),
+    first,
   );
-  const list = charts.length > 1 && html`<label>${choice} <select>${options}</select></label>`;
-  return section(id, title, list, charts.map(chartHtml));
+  const figure = html`<figure class="chart">${chartHtml(charts[first])}</figure>`;
+  return section(id, title, [metrics, list], figure);
 }
 
-function chartHtml({ panels, findings = [], caption }: Chart): Html {
-  const elements = panels.map(({ heading, note, x, y }) => {
-    const label = `${y.label} by ${x.label.toLowerCase()}`;
-    return html`<div class="panel">${heading && html`<h3>${heading}</h3>`}<small>${note}</small>
-<div class="plot" role="img" aria-label="${label}"></div><small class="across">${x.label}</small></div>`;
-  });
-  const points = panels.flatMap(({ curves }) => curves.flatMap((curve) => curve.points));
-  const ring = points.some(({ isRising }) => isRising) && ` ${RING_CAPTION}`;
-  return html`<figure class="chart" hidden><div class="panels">${elements}</div>
-<figcaption>${findings.map((text) => html`<p>${text}</p>`)}<small>${caption}${ring}</small></figcaption>
-</figure>`;
+function selectHtml(name: string, label: string, texts: string[], first: number): Content {
+  const options = texts.map(
+    (text, i) => html`<option${i === first && ' selected'}>${text}</option>`,
+  );
+  return (
+    texts.length > 1 && html`<label>${label} <select name="${name}">${options}</select></label>`
+  );
 }
 
 /** Each row is a list of cells. */
@@ -181,14 +157,11 @@ function pointsTable(run: MeasuredRun, folder: ResultsFolder): Html {
       return cell(showExactly(median, name), range, median);
     }),
   ]);
-  // The `%` distinguishes `aborted_percent` from the count `aborted`.
-  const labels = names.map(
-    (name) => describeMetric(name) + (name.endsWith('_percent') ? ', %' : ''),
-  );
-  const heads = [...knobs.map(wordsOf), 'repeats', 'warm-up', ...labels];
+  const others = [...knobs.map(wordsOf), 'repeats', 'warm-up'];
+  const heads = [...others, ...headingsOf(names, others)];
   const buttons = heads.map((head) => html`<button type="button">${capitalize(head)}</button>`);
   const caption =
-    run.file.repeats === 1
+    run.repeats === 1
       ? 'Each point was measured once.'
       : 'Each cell shows the median of the repeats, with their minimum and maximum below it.';
   const url = `data:text/csv;charset=utf-8,${encodeURIComponent(pointsCsv(run, folder))}`;
@@ -282,7 +255,8 @@ section { margin-top: 3rem; }
   gap: 1rem 2rem;
   grid-template-columns: repeat(auto-fit, minmax(18rem, 1fr));
 }
-.heading { display: flex; flex-wrap: wrap; align-items: baseline; justify-content: space-between; }
+.heading { display: flex; flex-wrap: wrap; align-items: baseline; gap: 0.25rem 1.5rem; }
+.heading h2 { flex-grow: 1; }
 .panel { display: flex; flex-direction: column; min-width: 0; margin-top: 1rem; }
 .plot { margin-top: auto; }
 .plot svg { overflow: visible; }

@@ -1,10 +1,12 @@
 /** Expands the lists of knob values and target rates into the points of a sweep. */
 import { UsageError } from '../../common/text/option-values.ts';
+import { CHAINS_KNOB, optionalKnobs } from '../workloads/knobs.ts';
 import type { Workload } from '../workloads/workload.ts';
-import type { KnobLists, Point, Values } from './trial.ts';
+import { hasChains, type KnobLists, type Point, type Values } from './trial.ts';
 
 /** The limit catches mistakes: with the default trials, this many points run for more than half a day. */
 export const POINTS_MAX = 10_000;
+const USE_CHAINS = 'use --chains, which sets units to chains × replicas';
 
 interface Combinations {
   /** Never empty. The last list varies fastest. */
@@ -18,7 +20,7 @@ interface Combinations {
  * there are too many combinations or no valid one.
  */
 export function combineKnobs(
-  workload: Pick<Workload, 'name' | 'check' | 'normalize'>,
+  workload: Pick<Workload, 'name' | 'check' | 'normalize'> & Partial<Pick<Workload, 'knobs'>>,
   lists: KnobLists,
   properties?: Values,
 ): Combinations {
@@ -32,6 +34,9 @@ export function combineKnobs(
   for (const [name, values] of Object.entries(lists)) {
     all = all.flatMap((knobs) => values.map((value) => ({ ...knobs, [name]: value })));
   }
+  const takesChains = optionalKnobs(workload.knobs ?? []).includes(CHAINS_KNOB);
+  if (takesChains && 'chains' in lists)
+    all = all.map((knobs) => ({ ...knobs, units: Number(knobs.chains) * Number(knobs.replicas) }));
   const points = new Map<string, Point>();
   const leftOut = new Set<string>();
   for (const { rate, ...knobs } of all) {
@@ -44,10 +49,11 @@ export function combineKnobs(
     const point = workload.normalize?.(combined) ?? combined;
     try {
       workload.check(point, point.rate);
-      points.set(JSON.stringify(point), point);
+      points.set(JSON.stringify({ ...point, requested: undefined }), point);
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
-      leftOut.add(error.message);
+      const isUneven = error.message.startsWith('units must be a multiple') && !hasChains(knobs);
+      leftOut.add(takesChains && isUneven ? `${error.message}; ${USE_CHAINS}` : error.message);
     }
   }
   if (points.size === 0) throw new UsageError([...leftOut][0]);

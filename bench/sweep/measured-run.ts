@@ -20,6 +20,8 @@ export interface MeasuredPoints {
 /** A run whose `points` omit the points without a successful trial. `file.points` has all points. */
 export interface MeasuredRun extends MeasuredPoints {
   readonly file: RunFile;
+  /** The most successful trials that a point has. After an interrupt, this can be below `file.repeats`. */
+  readonly repeats: number;
 }
 
 export interface MeasuredPoint {
@@ -42,7 +44,8 @@ export interface Knob {
 
 export function summarizeRun(file: RunFile): MeasuredRun {
   const points = measurePoints(file).filter(({ trials }) => trials.length > 0);
-  return { file, points, varying: knobsOf(file.points) };
+  const repeats = Math.max(0, ...points.map(({ trials }) => trials.length));
+  return { file, points, repeats, varying: knobsOf(file.points) };
 }
 
 /** Returns every point of the run with its successful trials. */

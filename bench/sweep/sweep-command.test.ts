@@ -1,16 +1,19 @@
 /** Tests the command line of a sweep: its options, their errors, and the resulting trials. */
 
+import { availableParallelism } from 'node:os';
 import { extname } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { actorThreadsFor } from '../../actors/placement.ts';
 import { UsageError } from '../../common/text/option-values.ts';
 import { thrownBy } from '../../shared-memory/testing/fixtures.ts';
 import { syntheticRun } from '../report/testing/synthetic-runs.ts';
+import { workloadOf } from '../workloads/workload.ts';
 import { workloads as builtIns } from '../workloads/workloads.ts';
 import { combineKnobs, POINTS_MAX } from './combine-knobs.ts';
 import { mergeNotes } from './measured-run.ts';
 import { parseKnob, sweepCommand } from './sweep-command.ts';
-import { formatSweepPlan, withItemProgress } from './sweep-output.ts';
+import { formatSweepPlan, formatSweepResults, withItemProgress } from './sweep-output.ts';
 import { select } from './testing/select.ts';
 import { workloads } from './testing/tiny-workloads.ts';
 import { labelOf, varyingKnobs } from './trial.ts';
@@ -68,6 +71,79 @@ command('takes --warm-up-ms for every workload, and adds no knob without it', as
     assert.equal(await valuesOf('--warm-up-ms=10,20'), [10, 20], name);
     assert.equal(await valuesOf('--seconds=1'), [defaults[name]], name);
   }
+});
+
+command('sets the units from --chains, in every workload that has them', async () => {
+  const names = builtIns.filter(({ knobs }) => knobs.some(({ name }) => name === 'units'));
+  assert.is(names.map(({ name }) => name).join(), 'append,read,fill,playback,failover,ycsb');
+  for (const { name } of names) {
+    const { points, remarks } = await select(name, '--replicas=1,3', '--chains=1,2');
+    const layouts = points.map(({ knobs }) => `${knobs.chains}×${knobs.replicas}=${knobs.units}`);
+    assert.equal([...layouts, ...remarks], ['1×1=1', '2×1=2', '1×3=3', '2×3=6'], name);
+    assert.equal(varyingKnobs(points), ['replicas', 'chains'], name);
+  }
+});
+
+command('suggests --chains for a dropped point, and checks its limits', async () => {
+  const hint = /units=2, replicas=3; use --chains, which sets units to chains × replicas$/;
+  assert.match((await select('append', '--replicas=1,2,3')).remarks.join(), hint);
+  assert.match(String(await thrownBy(() => select('append', '--replicas=3'))), hint);
+  assert.equal((await select('append', '--chains=32,33')).remarks, [
+    'Left out: units must be an integer from 1 to 64: units=66',
+  ]);
+  const args = ['append', '--chains=1', '--units=2'];
+  const bench = (await sweepCommand(args, () => {}))?.exitOverride();
+  bench?.configureOutput({ outputError() {} });
+  const error = await thrownBy(() => bench?.parseAsync(args, { from: 'user' }));
+  assert.match(String(error), /--chains.* cannot be used with .*--units/);
+});
+
+command("gives --chains to a user's workload, unless it has its own knob of this name", () => {
+  const combine = (knobs: Record<string, number>) => {
+    const workload = workloadOf({ name: 'own', knobs, client: () => () => {} }, import.meta.url);
+    const { points, leftOut } = combineKnobs(workload, {
+      replicas: [2, 3],
+      units: [2],
+      chains: [5],
+    });
+    return [...points.map((point) => point.knobs.units), ...leftOut];
+  };
+  assert.equal(combine({}), [10, 15]);
+  assert.equal(combine({ chains: 7 }), [
+    2,
+    'units must be a multiple of replicas: units=2, replicas=3',
+  ]);
+});
+
+command('gives a point the number of actor threads that 0 stands for', async () => {
+  const usual = actorThreadsFor(availableParallelism());
+  const threadsOf = async (flag: string) =>
+    (await select('append', flag)).points.map(({ knobs }) => knobs.actorThreads);
+  assert.equal(await threadsOf('--seconds=1'), [usual]);
+  assert.equal(await threadsOf(`--actor-threads=0,${usual},${usual + 1}`), [usual, usual + 1]);
+});
+
+command('explains the aborts in the help of transactions', async () => {
+  let text = '';
+  const bench = await sweepCommand(['transactions', '--help'], () => {});
+  bench?.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
+  assert.match(text, /--link mailbox --window 64 .* priority after two conflicts/s);
+});
+
+command('gives each column its own heading, and counts the trials after an interrupt', () => {
+  const shape = { workload: 'own', knobs: { keys: [1, 2, 3] }, repeats: 2, trialsDone: 3 };
+  const { file } = syntheticRun(shape);
+  const figures = { aborted: 1, aborted_percent: 2, lag_ms: 3, lag_bytes: 4, keys: 5, trials_s: 6 };
+  const trials = file.trials.map((trial) => ({ ...trial, figures }));
+  const [heads, ...rows] = formatSweepResults({ ...file, trials }, 200)
+    .trim()
+    .split('\n', 4)
+    .map((line) => line.trim().split(/ {2,}/));
+  assert.is(
+    heads.join('|'),
+    'keys|trials|aborted|aborted, %|lag_ms|lag_bytes|keys (result)|trials_s',
+  );
+  assert.is(rows.map(([, count]) => count).join(), '2,1,0');
 });
 
 command('makes a point of each target rate, for every workload', async () => {

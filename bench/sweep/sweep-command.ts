@@ -16,7 +16,7 @@ import {
   wordOption,
 } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
-import { hasOwnWarmUpKnob, type KnobRange, WARM_UP_KNOB } from '../workloads/knobs.ts';
+import { type KnobRange, optionalKnobs, WARM_UP_KNOB } from '../workloads/knobs.ts';
 import type { KnobDefinition, Workload } from '../workloads/workloads.ts';
 import { combineKnobs } from './combine-knobs.ts';
 import { loadWorkloads, moduleUrlOf } from './load-workloads.ts';
@@ -147,6 +147,7 @@ function workloadCommand(
     .usage(`${name} [options]`)
     .argument('<workload>', 'the workload to measure');
   addKnobs(command, knobs);
+  if (workload.help) command.addHelpText('after', `\n${workload.help}`);
   if (workload.applyProperties) addPropertyOptions(command);
   addCommonOptions(command)
     .option(
@@ -185,11 +186,8 @@ export async function selectPoints(
   const flags: KnobLists = command.opts();
   const listsOf = (names: string[]) => Object.fromEntries(names.map((name) => [name, flags[name]]));
   const knobs = workload.knobs.map(({ name }) => name);
-  const explicit = listsOf(
-    [...knobs, WARM_UP_KNOB.name, 'rate'].filter(
-      (name) => command.getOptionValueSource(name) === 'cli',
-    ),
-  );
+  const all = [...knobs, ...optionalKnobs(workload.knobs).map(({ name }) => name), 'rate'];
+  const explicit = listsOf(all.filter((name) => command.getOptionValueSource(name) === 'cli'));
   const given = workload.applyProperties && (await readProperties(command.opts()));
   const applied = given && workload.applyProperties?.(given, explicit);
   const lists = { ...listsOf(knobs), ...applied?.lists, ...explicit };
@@ -249,9 +247,11 @@ function addCommonOptions(command: Command): Command {
 function addKnobs(command: Command, knobs: readonly KnobDefinition[]): void {
   for (const knob of knobs)
     command.addOption(optionOf(knob).default([knob.defaultValue], show(knob, knob.defaultValue)));
-  if (hasOwnWarmUpKnob(knobs)) return;
   const usual = ' (default: until the rate stops rising, unless the workload sets its own warm-up)';
-  command.addOption(optionOf(WARM_UP_KNOB, usual));
+  for (const knob of optionalKnobs(knobs))
+    command.addOption(
+      knob === WARM_UP_KNOB ? optionOf(knob, usual) : optionOf(knob).conflicts('units'),
+    );
 }
 
 function optionOf(knob: KnobRange, remark = ''): Option {

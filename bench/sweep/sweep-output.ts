@@ -5,7 +5,7 @@ import { count, percent } from '../../common/text/numbers.ts';
 import { Progress, type ProgressStream } from '../../common/text/progress.ts';
 import { textTable } from '../../common/text/table.ts';
 import { listParameters } from '../harness/result-table.ts';
-import { listWords, metricName, showMetric } from '../report/words.ts';
+import { headingsOf, listWords, metricName, showMetric } from '../report/words.ts';
 import { SHARE_MIN } from '../run/other-load.ts';
 import { isCoreToCore } from './core-to-core.ts';
 import { measurePoints, mergeNotes } from './measured-run.ts';
@@ -81,7 +81,9 @@ function sweepTable(run: RunFile, width: number): string {
     ...run.points.map((point) => `${knobValue(point, name) ?? ''}`),
   ]);
   const measured = measurePoints(run);
-  const columns = namesOf(run.trials.map(({ figures }) => figures)).map((name): Column => {
+  const metricNames = namesOf(run.trials.map(({ figures }) => figures));
+  const headings = headingsOf(metricNames, [...names, 'warm-up', 'trials'], metricName);
+  const columns = metricNames.map((name, i): Column => {
     const cells = measured.map(({ metrics, trials }) => {
       if (!(name in metrics)) return '-';
       const { median, min, max } = metrics[name];
@@ -91,12 +93,14 @@ function sweepTable(run: RunFile, width: number): string {
       const basis = length < trials.length ? ` in ${length} of ${trials.length} trials` : '';
       return showMetric(median, name) + range + basis;
     });
-    return [metricName(name), ...cells];
+    return [headings[i], ...cells];
   });
   const warmUps = measured.map(summarizeWarmUp);
   const cells = warmUps.map((one) => [one?.duration ?? '-', one?.mark].filter(Boolean).join(', '));
   // The first metric is the rate, which the mark of the warm-up qualifies.
   if (warmUps.some(Boolean)) columns.splice(1, 0, ['warm-up', ...cells]);
+  if (run.trials.length < run.points.length * run.repeats)
+    columns.unshift(['trials', ...measured.map(({ trials }) => `${trials.length}`)]);
   const tables: Column[][] = [knobs];
   for (const column of columns) {
     const last = tables[tables.length - 1];

@@ -16,6 +16,8 @@ export interface Point {
   readonly workload: string;
   /** The knobs that apply, by camel-case name (`entryBytes`), in the order of `Workload.knobs`. */
   readonly knobs: Values;
+  /** The knobs that were set to 0, which stands for the machine's default. `knobs` has their real values. */
+  readonly requested?: Values;
   /** The target rate of the point's trials. See `Trial.rate`. */
   readonly rate?: number;
   /** The effective properties, if the workload takes `-P` and `-p`. */
@@ -94,16 +96,23 @@ export interface TrialResult {
 
 /**
  * Returns the names of the knobs that differ between the points, in their order. Within one workload, a knob
- * does not differ merely because it does not apply to some points.
+ * does not differ merely because it does not apply to some points. `units` is omitted if it follows from
+ * `chains`, because it would split every curve into single points.
  */
 export function varyingKnobs(points: readonly Point[]): string[] {
   const names = new Set(points.flatMap(({ knobs }) => Object.keys(knobs)));
+  if (points.every(({ knobs }) => !('units' in knobs) || hasChains(knobs))) names.delete('units');
   const isMixed = points.some(({ workload }) => workload !== points[0].workload);
   return [...names, TARGET_RATE].filter((name) => {
     const values = new Set(points.map((point) => knobValue(point, name)));
     if (!isMixed) values.delete(undefined);
     return values.size > 1;
   });
+}
+
+/** Returns true if the knob `chains` is present and agrees with `units` and `replicas`. */
+export function hasChains({ chains, replicas, units }: Values): boolean {
+  return Number(chains) * Number(replicas) === units;
 }
 
 /** Returns the knobs or the properties that have the same value in all points that have them. */

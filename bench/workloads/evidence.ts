@@ -1,5 +1,6 @@
 /** Checks that a trial ran on the path that its knobs name, and computes the results that show it. */
 import { availableParallelism } from 'node:os';
+import { actorThreadsFor } from '../../actors/placement.ts';
 import type { Tango } from '../../index.ts';
 import type { Findings, Outcome } from '../define-workload.ts';
 import type { TrialPlan } from './trial-plan.ts';
@@ -14,7 +15,6 @@ type Measured = Pick<Outcome<unknown>, 'succeeded' | 'counts' | 'stats'>;
 const OWN_APPENDS = { count: 64, share: 0.1, bytes: 16 * 1024 } as const;
 /** The log's own messages on the direct link stay below these numbers plus one per two appends. */
 const OWN_MESSAGES = { count: 1000, perTrim: 4 } as const;
-const CORES_PER_ACTOR_THREAD = 4;
 
 /** Throws if the statistics contradict the knobs. */
 export function evidenceOf(plan: TrialPlan, measured: Measured, isBlocking: boolean): Findings {
@@ -25,8 +25,7 @@ export function evidenceOf(plan: TrialPlan, measured: Measured, isBlocking: bool
   const mismatch = mismatchOf(plan, measured, isBlocking);
   if (mismatch) throw new Error(`the load did not run as labelled: ${mismatch}`);
   const cores = availableParallelism();
-  const { link, actorThreads = Math.max(1, Math.floor(cores / CORES_PER_ACTOR_THREAD)) } =
-    plan.log ?? {};
+  const { link, actorThreads = actorThreadsFor(cores) } = plan.log ?? {};
   const clients = plan.clients + (plan.extraClientRate ? 1 : 0);
   const actors = link === 'mailbox' && received > 0 ? actorThreads : 0;
   const diskThreads = appends > 0 && plan.durability !== 'memory' ? 1 : 0;

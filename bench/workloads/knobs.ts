@@ -51,18 +51,26 @@ export const distribution = choice(
   ['uniform', 'zipf', 'strings'],
 );
 
-/**
- * The knob behind `--warm-up-ms`, unless the workload has its own knob of this name. It has no default, so a
- * point has it only if the flag is given.
- */
 export const WARM_UP_KNOB = {
   name: 'warmUpMs',
   description: 'fixed duration of the warm-up; 0: none',
   values: { min: 0, max: 60_000 },
 } satisfies KnobRange;
 
-export function hasOwnWarmUpKnob(knobs: readonly KnobDefinition[]): boolean {
-  return knobs.some(({ name }) => name === WARM_UP_KNOB.name);
+export const CHAINS_KNOB = {
+  name: 'chains',
+  description: 'chains of storage units; replaces --units with chains × replicas',
+  values: { min: 1, max: 64 },
+} satisfies KnobRange;
+
+/**
+ * Returns the knobs that a sweep adds to a workload's own, whose names take precedence. They have no default,
+ * so a point has one only if its flag is given.
+ */
+export function optionalKnobs(own: readonly KnobRange[]): KnobRange[] {
+  const has = (name: string): boolean => own.some((knob) => knob.name === name);
+  const chains = has('units') && has('replicas') ? [CHAINS_KNOB] : [];
+  return [...chains, WARM_UP_KNOB].filter(({ name }) => !has(name));
 }
 
 /** Expands the short forms of a definition's knobs, and adds the standard knobs. */

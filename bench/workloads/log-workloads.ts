@@ -1,4 +1,6 @@
 /** Workloads on the log itself: appends, reads, fills and stream playback. */
+import { availableParallelism } from 'node:os';
+import { actorThreadsFor } from '../../actors/placement.ts';
 import type { Tango } from '../../index.ts';
 import { appendAll } from '../harness/append-window.ts';
 import { attachClient, entriesPerTrim, roundRobin } from '../harness/bench-log.ts';
@@ -8,7 +10,7 @@ import { PLAYED_BY, type PlaybackTask } from './clients/playback-client.ts';
 import type { ReadTask } from './clients/read-client.ts';
 import { choice, entries, entryBytes, LOG_KNOBS, range } from './knobs.ts';
 import { logBytesFor } from './trial-log.ts';
-import { builtIn, checkAtLeast } from './workload.ts';
+import { builtIn, checkAtLeast, type Workload } from './workload.ts';
 
 /** A `holeFillMs` so long that the housekeeper leaves all holes to the clients. */
 const NO_FILLING_MS = 3_600_000;
@@ -17,7 +19,7 @@ const ENTRY_OVERHEAD_BYTES = 128;
 /** The log's own appends that may be in flight when the statistics are read. */
 const OWN_APPENDS_MAX = 16;
 
-export const append = builtIn('append', {
+const appends = builtIn('append', {
   name: 'append',
   summary: 'append entries to a log that is trimmed continuously',
   knobs: {
@@ -56,6 +58,15 @@ export const append = builtIn('append', {
     return { figures: { retried: (counts.retried ?? 0) + stats.disturbedAppends }, notes };
   },
 });
+
+export const append: Workload = {
+  ...appends,
+  normalize(point, cores = availableParallelism()) {
+    if (point.knobs.actorThreads !== 0) return point;
+    const knobs = { ...point.knobs, actorThreads: actorThreadsFor(cores) };
+    return { ...point, knobs, requested: { actorThreads: 0 } };
+  },
+};
 
 export const read = builtIn('read', {
   name: 'read',

@@ -16,7 +16,7 @@ import { sumOfValues, type TransactionTask } from './clients/transaction-client.
 import { ENTRIES, type ViewTask } from './clients/view-client.ts';
 import { choice, type Durability, distribution, keys, range } from './knobs.ts';
 import { keysLogBytes } from './trial-log.ts';
-import { builtIn, checkAtLeast } from './workload.ts';
+import { builtIn, checkAtLeast, type Workload } from './workload.ts';
 
 export const STORES = [
   'tangolog',
@@ -165,7 +165,7 @@ export const objects = builtIn('object', {
 const PEER_KNOBS = { window: 1, sharePercent: 0, link: 'direct' } as const;
 
 /** The Tango paper's transactions: on one shared map, on one map per client, or on separate keys. */
-export const transactions = builtIn('transaction', {
+const transactionLoad = builtIn('transaction', {
   name: 'transactions',
   summary: 'read some keys of a map and write others, in one transaction',
   knobs: {
@@ -229,6 +229,14 @@ export const transactions = builtIn('transaction', {
     return { figures, notes: [store === 'tangolog' ? 'The rate counts commits.' : peerNote] };
   },
 });
+
+export const transactions: Workload = {
+  ...transactionLoad,
+  help: `--link mailbox --window 64 gives each client the Tango paper's transactions in
+flight. Only the transactions of different clients abort each other. Unlike in
+the paper, a thread gets priority after two conflicts: the other threads wait
+for it, which limits the aborts when there are few keys.`,
+};
 
 /** A workload that measures how fast a view plays the changes of an object. */
 export const views = builtIn('view', {

@@ -4,13 +4,7 @@ import { UsageError } from '../../common/text/option-values.ts';
 import type { KnobSpecs, WorkloadDefinition } from '../define-workload.ts';
 import type { AppliedProperties, GivenProperties } from '../sweep/property-options.ts';
 import type { KnobLists, Point, Trial, TrialResult, Values } from '../sweep/trial.ts';
-import {
-  checkKnobs,
-  hasOwnWarmUpKnob,
-  type KnobDefinition,
-  knobsOf,
-  WARM_UP_KNOB,
-} from './knobs.ts';
+import { checkKnobs, type KnobDefinition, knobsOf, optionalKnobs, WARM_UP_KNOB } from './knobs.ts';
 import { explain } from './module-calls.ts';
 import { planOf, type TrialPlan } from './trial-plan.ts';
 
@@ -23,6 +17,8 @@ export interface Workload {
   readonly name: string;
   /** A short description for the help text. */
   readonly summary: string;
+  /** A paragraph for the end of the help text. */
+  readonly help?: string;
   readonly knobs: readonly KnobDefinition[];
   /**
    * Throws a UsageError with a one-line message if the knobs are incompatible or a store is not installed.
@@ -36,8 +32,8 @@ export interface Workload {
   run(trial: Trial, warmUpMs?: number): Promise<TrialResult>;
   /** The additional time that a trial may need to load and verify a large data set. */
   loadingMs?(point: Point): number;
-  /** Adds the effective properties to a point, and removes the knobs that do not apply to it. */
-  normalize?(point: Point): Point;
+  /** Gives a point the knobs and properties that take effect on a machine, by default on this one. */
+  normalize?(point: Point, cores?: number): Point;
   /**
    * Present if the workload takes `-P` and `-p`. `flags` has the knobs that the command line sets, which
    * override the properties. Throws a UsageError for a value that the workload cannot follow.
@@ -53,9 +49,10 @@ export function pointOf(
   workload: Workload,
   given: Knobs = {},
   rest: Pick<Point, 'rate' | 'properties'> = {},
+  cores?: number,
 ): Point {
   const point = withDefaults({ ...rest, workload: workload.name, knobs: given }, workload.knobs);
-  return workload.normalize?.(point) ?? point;
+  return workload.normalize?.(point, cores) ?? point;
 }
 
 function withDefaults(point: Point, knobs: readonly KnobDefinition[]): Point {
@@ -72,8 +69,9 @@ export function workloadOf(
   const knobs = knobsOf(definition);
   const check = (given: Point, rate?: number): TrialPlan => {
     const filled = withDefaults(given, knobs);
-    const warmUpMs = hasOwnWarmUpKnob(knobs) ? undefined : filled.knobs.warmUpMs;
-    checkKnobs(filled, warmUpMs === undefined ? knobs : [...knobs, WARM_UP_KNOB]);
+    const optional = optionalKnobs(knobs).filter((knob) => filled.knobs[knob.name] !== undefined);
+    const warmUpMs = optional.includes(WARM_UP_KNOB) ? filled.knobs.warmUpMs : undefined;
+    checkKnobs(filled, [...knobs, ...optional]);
     // The definition's functions get the properties together with the knobs.
     const point = { ...filled, knobs: { ...filled.knobs, ...given.properties } };
     try {

@@ -231,7 +231,13 @@ test('measures another store once, whatever the links, replicas and units', asyn
     'store=tangolog replicas=1',
     'store=tangolog replicas=3',
     other,
-    'Left out: units must be a multiple of replicas: units=3, replicas=2',
+    'Left out: units must be a multiple of replicas: units=3, replicas=2; ' +
+      'use --chains, which sets units to chains × replicas',
+  ]);
+  assert.equal(await labelsOf('--chains 1,2 --replicas 3'), [
+    'store=tangolog chains=1',
+    'store=tangolog chains=2',
+    other,
   ]);
 });
 

@@ -106,7 +106,8 @@ function normalize(point: Point): Point {
     target: point.rate ?? 0,
   };
   if (knobs.mix === 'custom') knobs.mix = mixOf(properties);
-  if (knobs.store !== 'tangolog') for (const name of Object.keys(LOG_KNOBS)) delete knobs[name];
+  if (knobs.store !== 'tangolog')
+    for (const name of [...Object.keys(LOG_KNOBS), 'chains']) delete knobs[name];
   return { ...point, knobs, properties: { ...properties, ...MIXES[knobs.mix] } };
 }
 
