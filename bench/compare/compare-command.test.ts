@@ -14,6 +14,7 @@ import {
   commonPoints,
   compareFolders,
   comparePoints,
+  readRun,
 } from './compare-command.ts';
 
 const compare = suite('compare-command');
@@ -106,6 +107,20 @@ compare('matches points that ran alike, however their knobs were given', async (
   }
   const { refusal } = await compared(old, runOf(16, { knobs: { actorThreads: 2 } }));
   assert.match(refusal, '--actor-threads is 4 in A and 2 in B');
+});
+
+compare('keeps apart the default and the same number of actor threads in an old run', async () => {
+  const knobs = { actorThreads: [0, 1] };
+  const { file } = syntheticRun({ ...SHAPE, knobs });
+  const run = await readRun(written(file));
+  for (const { a, b } of commonPoints(run, run)) assert.equal(a, b);
+});
+
+compare('does not call the units fixed if they follow from the chains', async () => {
+  const { points } = await select('append', '--replicas=1,2', '--chains=1');
+  const { lines } = await compared({ ...A, points }, { ...B, points });
+  assert.match(lines.join(' '), /all points: .* chains=1 .* replicas=2/);
+  assert.not.match(lines.join(' '), 'units=');
 });
 
 compare('prints in 100 columns', async () => {

@@ -208,6 +208,8 @@ function comparisonLines(
         'These ratios may be noise.',
     );
   }
+  if (unique(points.flatMap(({ point }) => point.knobs.units ?? [])).length > 1)
+    varying.push('units');
   const fixedKnobs = showKnobs(points[0].point, (name) => !varying.includes(name));
   const head = linesOf(`all points: ${fixedKnobs}`, WIDTH);
   return [...(fixedKnobs === '' ? [] : [...head, '']), ...tableLines(rows), '', ...summary];
@@ -271,7 +273,8 @@ interface CommonPoint {
 export function commonPoints(a: RunFile, b: RunFile): CommonPoint[] {
   const trialsOf = ({ trials }: RunFile, index: number) =>
     trials.filter(({ point }) => point === index);
-  const indexInB = new Map(b.points.flatMap((point, i) => keysOf(point).map((key) => [key, i])));
+  // The preferred keys come last, so that they replace the others.
+  const indexInB = new Map([1, 0].flatMap((k) => b.points.map((one, i) => [keysOf(one)[k], i])));
   const common = a.points
     .map((point, index) => ({
       point,
@@ -283,10 +286,10 @@ export function commonPoints(a: RunFile, b: RunFile): CommonPoint[] {
   throw new UsageError(explainNoCommonPoint(a, b));
 }
 
-/** Points match if they ran with the same knobs, or requested the same on machines with other defaults. */
+/** Returns the keys by which points match: preferably the knobs as requested, otherwise as they ran. */
 function keysOf({ workload, knobs, requested, rate, properties }: Point): string[] {
   const all = { ...knobs, ...properties, chains: hasChains(knobs) ? undefined : knobs.chains };
-  return [all, { ...all, ...requested }].map((one) =>
+  return [{ ...all, ...requested }, all].map((one) =>
     JSON.stringify([workload, rate, Object.entries(one).sort()]),
   );
 }

@@ -7,6 +7,7 @@ import { wordsOf } from './words.ts';
 export function knobChart(run: Omit<MeasuredRun, 'file'>, knob: string, metric: string): Chart {
   const [x] = run.varying.filter(({ name }) => name === knob);
   const [name, panels] = [wordsOf(knob), metricPanels(run, x, metric)];
+  if (panels.length === 0) return { name, panels, caption: 'No point has this result and knob.' };
   const spread =
     run.repeats === 1
       ? 'Each point was measured once.'

@@ -8,9 +8,11 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { summarizeRun } from '../sweep/measured-run.ts';
 import { ResultsFolder } from '../sweep/results-folder.ts';
 import { select } from '../sweep/testing/select.ts';
 import type { Section } from './chart.ts';
+import { knobChart } from './knob-chart.ts';
 import { type SyntheticRun, shapes, syntheticRun } from './testing/synthetic-runs.ts';
 import { outagesOf } from './timeline-section.ts';
 import { writeReport } from './write-report.ts';
@@ -261,6 +263,11 @@ report(
   },
 );
 
+report('says so if no point has both a result and a knob', () => {
+  const run = summarizeRun(syntheticRun(shapes.interrupted).file);
+  assert.is(knobChart(run, 'window', 'aborted').caption, 'No point has this result and knob.');
+});
+
 report('writes a page for a run that was interrupted before its first trial', async () => {
   const { file, histograms } = syntheticRun({ ...shapes.interrupted, trialsDone: 0 });
   const html = await reportOf({ file, histograms });
@@ -365,7 +372,9 @@ inBrowser('draws every result against every knob', async () => {
 
 inBrowser('fits the width of a phone even with a very long word', async () => {
   const knobs = { clients: [1, 2], store: ['tangolog', 'x'.repeat(200)] };
-  const page = (await reportOf(syntheticRun({ workload: 'objects', knobs, repeats: 1 })))
+  const { file, histograms } = syntheticRun({ workload: 'objects', knobs, repeats: 1 });
+  Object.assign(file.trials[0].figures, { ['y'.repeat(200)]: 1 });
+  const page = (await reportOf({ file, histograms }))
     .replace(/<meta http-equiv[^>]+>/, '')
     .replace('<body>', '<body style="width: 360px">');
   const { stdout } = await open(

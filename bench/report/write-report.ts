@@ -242,7 +242,8 @@ h1, h3 { font-size: 1rem; }
 h1, small, dt, caption, .notes { color: var(--quiet); }
 small, dt { display: block; font-size: 0.8125rem; }
 a { color: var(--curve-0); }
-select { max-width: 100%; padding: 0.25rem; font: inherit; }
+label, select { max-width: 100%; }
+select { padding: 0.25rem; font: inherit; }
 section { margin-top: 3rem; }
 .headline { margin: 0.375rem 0 1.25rem; max-width: 46rem; font-size: 1.75rem; line-height: 1.25; }
 .warning { margin-bottom: 1rem; padding: 0.75rem 1rem; border-left: 3px solid var(--alert); }

@@ -2,11 +2,10 @@
 import { UsageError } from '../../common/text/option-values.ts';
 import { CHAINS_KNOB, optionalKnobs } from '../workloads/knobs.ts';
 import type { Workload } from '../workloads/workload.ts';
-import { hasChains, type KnobLists, type Point, type Values } from './trial.ts';
+import type { KnobLists, Point, Values } from './trial.ts';
 
 /** The limit catches mistakes: with the default trials, this many points run for more than half a day. */
 export const POINTS_MAX = 10_000;
-const USE_CHAINS = 'use --chains, which sets units to chains × replicas';
 
 interface Combinations {
   /** Never empty. The last list varies fastest. */
@@ -52,8 +51,9 @@ export function combineKnobs(
       points.set(JSON.stringify({ ...point, requested: undefined }), point);
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
-      const isUneven = error.message.startsWith('units must be a multiple') && !hasChains(knobs);
-      leftOut.add(takesChains && isUneven ? `${error.message}; ${USE_CHAINS}` : error.message);
+      const flag = 'chains' in lists ? '--chains' : 'use --chains, which';
+      const hasHint = takesChains && error.message.startsWith('units must be');
+      leftOut.add(error.message + (hasHint ? `; ${flag} sets units to chains × replicas` : ''));
     }
   }
   if (points.size === 0) throw new UsageError([...leftOut][0]);

@@ -89,7 +89,7 @@ command('suggests --chains for a dropped point, and checks its limits', async ()
   assert.match((await select('append', '--replicas=1,2,3')).remarks.join(), hint);
   assert.match(String(await thrownBy(() => select('append', '--replicas=3'))), hint);
   assert.equal((await select('append', '--chains=32,33')).remarks, [
-    'Left out: units must be an integer from 1 to 64: units=66',
+    'Left out: units must be an integer from 1 to 64: units=66; --chains sets units to chains × replicas',
   ]);
   const args = ['append', '--chains=1', '--units=2'];
   const bench = (await sweepCommand(args, () => {}))?.exitOverride();
