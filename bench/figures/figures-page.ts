@@ -17,6 +17,9 @@ const SCALES: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   bytes: { MiB: 2 ** 20 },
 };
 
+/** A smaller ratio would be shown as 1.0, so it is a tie even if the ranges do not overlap. */
+const WIN_RATIO_MIN = 1.05;
+
 /** The cells of a table's row, by the headings of their columns. */
 type ShownRow = Readonly<Record<string, string>>;
 
@@ -129,7 +132,10 @@ function cellsOf(row: FigureRow, rounds: readonly Round[]): string[] {
   const spreads = exact.map(({ min, median, max }) =>
     spreadOf([min, median, max].map((value) => Number((value / size).toPrecision(3)))),
   );
-  const beats = (a: Spread, b: Spread): boolean => (isRate ? a.min > b.max : a.max < b.min);
+  const beats = (a: Spread, b: Spread): boolean =>
+    isRate
+      ? a.min > b.max && a.median >= b.median * WIN_RATIO_MIN
+      : a.max < b.min && b.median >= a.median * WIN_RATIO_MIN;
   const [own, ...others] = spreads;
   const values = spreads.map((spread) => {
     const bold = others.length > 0 && !spreads.some((other) => beats(other, spread)) ? '**' : '';

@@ -150,6 +150,14 @@ figures('overlapping ranges are a tie, whatever the medians, and so are ranges t
   }
 });
 
+figures('medians that differ by less than 5 % are a tie, even if the ranges do not overlap', () => {
+  for (const unit of ['gets/s', 'MiB']) {
+    assert.match(rowOf([182], [183], unit) ?? '', /\*\*182.*\*\*183.*\| tie \|/);
+    assert.match(rowOf([183], [182], unit) ?? '', '| tie |');
+    assert.match(rowOf([100], [106], unit) ?? '', /\| (?:win, 1.1|loss, 0.94) × \|/);
+  }
+});
+
 figures('refuses a missing, ambiguous or failed result', () => {
   const [row] = rowsOf(ONE_SECTION);
   const good = resultOf(1, 2);
