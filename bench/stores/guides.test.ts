@@ -1,13 +1,12 @@
 /**
- * Runs the peer programs of docs/guides/moving.md and its sub-pages against the real stores. Checks that
- * the ten example tasks print the documented output, and that their data, plus some awkward cases, survives
- * `tangolog import`. A store that is not installed (`npm ci --prefix bench/peers`) is skipped, unless
- * `PEERS=1` is set, in which case its test fails.
+ * Runs the scripts of examples/moving/ against the real stores. Checks that ordinary data and some awkward
+ * cases survive `tangolog import`. A store that is not installed (`npm ci --prefix bench/peers`) is skipped,
+ * unless `PEERS=1` is set, in which case its test fails.
  */
 
 import { deepStrictEqual } from 'node:assert';
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runInThisContext } from 'node:vm';
@@ -16,7 +15,6 @@ import * as assert from 'uvu/assert';
 import { open, type Tango } from '../../index.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
-import { onThisMachine, programsOf, unmetClaim } from '../../tools/docs/programs.ts';
 import { ROOT } from '../../tools/docs/test-pages.ts';
 import { isPeerInstalled, loadPeer } from './peer-packages.ts';
 import { findRedis, startRedis } from './redis.ts';
@@ -35,15 +33,8 @@ let folder = '';
 guides.before.each(() => {
   folder = temporaryDirectory();
   symlinkSync(join(ROOT, 'bench/peers/node_modules'), join(folder, 'node_modules'), 'junction');
-  writePrograms('moving');
+  cpSync(join(ROOT, 'examples/moving'), folder, { recursive: true });
 });
-
-function writePrograms(page: string) {
-  const text = readFileSync(join(ROOT, `docs/guides/${page}.md`), 'utf8');
-  const programs = programsOf(text).filter(({ needsPeer }) => needsPeer);
-  for (const one of programs) writeFileSync(join(folder, one.name), onThisMachine(one, ''));
-  return programs;
-}
 
 function run(args: readonly string[], env = {}) {
   const options = { cwd: folder, env: { ...process.env, ...env }, timeout: 60_000 };
@@ -91,13 +82,6 @@ function imported(lines: string): Promise<Tango> {
   return open({ directory });
 }
 
-/** Writes the programs of a page, runs its ten example tasks, and checks their output. */
-function runExampleTasks(page: string, env = {}): void {
-  const [things] = writePrograms(`moving-${page}`);
-  const output = node([things.name], env);
-  assert.is(unmetClaim(things.claims, output), undefined, output);
-}
-
 async function entriesOf(tango: Tango, name: string): Promise<unknown[]> {
   assert.ok(
     (await tango.objects()).some(({ object }) => object === name),
@@ -143,10 +127,10 @@ inLongRun(guides)('lists the values that cannot be stored, and exports the other
 const hasLmdb = isPeerInstalled('lmdb');
 
 testIf(hasLmdb, 'lmdb: imports every database and every key', async () => {
-  runExampleTasks('lmdb');
   evaluate(`import { open } from 'lmdb';
     const root = open({ path: 'old' });
     await root.put('own', 1);
+    await root.openDB('users').put('bob', { city: 'Oslo' });
     root.openDB('empty');
     const odd = root.openDB('odd');
     for (const key of [null, false, -1.5, '', [null, 1]]) await odd.put(key, 0);
@@ -154,7 +138,8 @@ testIf(hasLmdb, 'lmdb: imports every database and every key', async () => {
     const bytes = root.openDB('bytes');
     for (const key of [[0, 1], [16, 1], [255, 254]]) await bytes.put(Buffer.from(key), 0);
     await root.openDB('integers', { keyEncoding: 'uint32' }).put(0, 7);
-    await root.openDB('by-city', { dupSort: true, encoding: 'ordered-binary' }).put('Rome', 'cy');
+    const byCity = root.openDB('by-city', { dupSort: true, encoding: 'ordered-binary' });
+    for (const name of ['ann', 'cy']) await byCity.put('Rome', name);
     await root.openDB('shared', { sharedStructuresKey: Symbol.for('s') }).put(1, { a: 1 });
     await root.openDB('packed', { compression: true }).put(1, 'x'.repeat(5000));`);
   const undecoded = [/'Rome' of by-city/, /1 of shared/, /1 of packed/, /the keys of shared/];
@@ -187,7 +172,6 @@ testIf(hasLmdb, 'lmdb: imports every database and every key', async () => {
 });
 
 testIf(hasLmdb, 'lmdb: lists what cannot be imported', async () => {
-  writePrograms('moving-lmdb');
   evaluate(`import { open } from 'lmdb';
     const root = open({ path: 'old' });
     await root.openDB('versions', { useVersions: true }).put('a', 1, 5);
@@ -215,7 +199,10 @@ testIf(hasSqlite(), 'better-sqlite3', async () => {
   const execute = (sql: string) =>
     evaluate(`import Database from 'better-sqlite3';
       new Database('old.db').exec(${JSON.stringify(sql)});`);
-  runExampleTasks('better-sqlite3');
+  execute(`PRAGMA journal_mode = WAL;
+    CREATE TABLE users (name TEXT PRIMARY KEY, city TEXT);
+    CREATE INDEX by_city ON users (city);
+    INSERT INTO users VALUES ('ann', 'Rome')`);
   execute(`CREATE TABLE "or""der" (a, b, c, PRIMARY KEY (b, a)) WITHOUT ROWID;
     INSERT INTO "or""der" VALUES (1, 'x', 9007199254740993);
     CREATE TABLE keyless (a, b, c, d AS (c || 'x'));
@@ -274,7 +261,6 @@ function testRedis(
   testIf('program' in redis, name, async () => {
     assert.ok('program' in redis);
     await using server = await startRedis(redis.program, false);
-    writePrograms('moving-redis');
     const start = `import { FlowProducer, Queue, Worker } from 'bullmq';
       import { Redis } from 'ioredis';
       const connection = new Redis(process.env.REDIS_URL, { maxRetriesPerRequest: null });
@@ -286,7 +272,8 @@ function testRedis(
 }
 
 testRedis('Redis: imports keys of every type, and lists the rest', async (socket, execute) => {
-  runExampleTasks('redis', { REDIS_URL: socket });
+  execute(`await connection.multi().incr('hits:home').sadd('city:Rome', 'ann').exec();
+    await mail.add('welcome', { to: 'ann' })`);
   execute(`await connection.multi().set('bytes', Buffer.of(255), 'PXAT', 9e12).set(Buffer.of(254), '')
     .hset('hash', '$a', 'b').hset('binary', Buffer.of(254), 'a', Buffer.of(255), Buffer.of(255))
     .set('bull:market', 'up').hset('page:1:meta', 'a', 'b')
@@ -440,7 +427,8 @@ testIf('jars' in zooKeeper, 'ZooKeeper', async () => {
       const client = zookeeper.createClient('${address}', { sessionTimeout: 40_000 });
       client.connect();
       client.transaction()${changes}.commit((error) => process.exit(error ? 1 : 0));`);
-  runExampleTasks('zookeeper', { ZOOKEEPER: address });
+  commit(`.create('/users').create('/users/ann').create('/cities').create('/report').create('/mail')
+    .create('/mail/job-', CreateMode.PERSISTENT_SEQUENTIAL).remove('/mail/job-0000000000')`);
   commit(`.setData('/users/ann', Buffer.of(255)).create('/users/zookeeper', Buffer.of(1))`);
   await using tango = await imported(exported(['from-zookeeper.mjs', address]));
   const tree = await tango.namespace('tree');

@@ -43,20 +43,18 @@ programs('are not run if another program loads them or Node is too old', () => {
   assert.equal(runnable([{ ...tasks, name: 'tasks.js' }, main]), [main]);
 });
 
-programs('are joined by their first line, and peer programs get no tangolog imports', () => {
+programs('are joined by their first line', () => {
   const fence = (marks: string, label: string, n: number): string =>
     `<!-- before(${n}); -->\n\`\`\`js ${marks}\n// ${label}\nconsole.log(${n}); // ${n}\n\`\`\`\n`;
-  const page = [1, 3]
-    .map((n) => fence('joined peer', 'a', n) + fence('joined', 'b', n + 1))
-    .join('');
+  const page = [1, 3].map((n) => fence('joined', 'a', n) + fence('joined', 'b', n + 1)).join('');
   const all = programsOf(page);
   assert.equal(
     all.map(({ claims }) => claims.join()),
     ['1,3', '2,4'],
   );
-  assert.match(all[0].text, /^before\(1\).*log\(1\).*before\(3\).*log\(3\)/s);
+  assert.match(all[0].text, /before\(1\).*log\(1\).*before\(3\).*log\(3\)/s);
   assert.is(all[1].text.split('\n')[18], 'console.log(4); // 4', 'at its line of the page');
-  assert.equal(runnable(all), [all[1]]);
+  assert.equal(runnable(all), all);
 });
 
 programs('must print their claims as whole lines, in order', () => {

@@ -22,8 +22,6 @@
  *
  *  - `endless`: the program never exits, like a server or a change feed.
  *  - `node-22.12`: the program needs at least that version of Node.
- *  - `peer`: the program needs another database, such as lmdb. It gets no imports or log added, and only
- *    bench/stores/guides.test.ts runs it.
  *  - `joined`: fences with this mark and the same first line form one program.
  */
 export interface Program {
@@ -39,8 +37,6 @@ export interface Program {
   readonly isEndless: boolean;
   /** The oldest version of Node that runs the program, such as `22.12`. */
   readonly since: string;
-  /** Whether the fence has the mark `peer`. */
-  readonly needsPeer: boolean;
 }
 
 /** Matches a claim in the setup code. */
@@ -77,13 +73,11 @@ export function programsOf(page: string): Program[] {
       }
       joinedIndexes.set(label, programs.length);
     }
-    const needsPeer = marks.includes(' peer');
     programs.push({
       line,
       name: FILE_NAME.exec(body)?.[1] ?? `line-${line}.m${language}`,
-      text: `${needsPeer ? setup : preambleOf(setup, body)}${'\n'.repeat(line)}${body}`,
+      text: `${preambleOf(setup, body)}${'\n'.repeat(line)}${body}`,
       claims,
-      needsPeer,
       isEndless: marks.includes(' endless'),
       since: /(?<= node-)[\d.]+/.exec(marks)?.[0] ?? '0',
     });
@@ -91,18 +85,13 @@ export function programsOf(page: string): Program[] {
   return programs;
 }
 
-/**
- * Returns the programs that run on their own: no other program loads them, they have no `peer` mark, and
- * this version of Node supports them.
- */
+/** Returns the programs that no other program loads, and that this version of Node supports. */
 export function runnable(programs: readonly Program[]): Program[] {
   const isLoaded = ({ name }: Program): boolean =>
     programs.some(({ text }) => text.includes(`'./${name.replace(/\.[cm]?[jt]s$/, '')}.`));
   const needsNewerNode = ({ since }: Program): boolean =>
     since.localeCompare(process.versions.node, undefined, { numeric: true }) > 0;
-  return programs.filter(
-    (program) => !isLoaded(program) && !needsNewerNode(program) && !program.needsPeer,
-  );
+  return programs.filter((program) => !isLoaded(program) && !needsNewerNode(program));
 }
 
 /** Returns the imports and the setup code of a program, as a single line. */
