@@ -1,6 +1,6 @@
 /**
  * The interfaces through which each object type is exported as lines of JSON and imported again
- * (docs/operations/store-tools.md). In this folder, "class" means an object type, as in the `class` field
+ * (docs/reference/format.md). In this folder, "class" means an object type, as in the `class` field
  * of a line.
  */
 import { nearestWord } from '../../common/arguments.ts';

@@ -1,5 +1,5 @@
 /**
- * Converts values to JSON and back (docs/operations/store-tools.md). Plain data is written unchanged. A
+ * Converts values to JSON and back (docs/reference/format.md). Plain data is written unchanged. A
  * value that JSON cannot express becomes an object with a single `$` tag, such as `{"$bigint":"1"}`. A
  * property name that begins with `$` is escaped with a second `$`. Three tags describe structure:
  *

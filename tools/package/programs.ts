@@ -63,6 +63,8 @@ export async function fieldIndexes<V extends User>(tango: Tango): Promise<void> 
   await tango.map<string, User | { id: 1 } | null>('union', { indexes: { a: 'id', b: 'name' } });
   await tango.map<string, Record<string, number>>('record', { indexes: { a: 'x.y' } });
   await tango.map<string, any>('any', { indexes: { a: 'x.y' } });
+  // @ts-expect-error: not an index
+  await tango.map<any, any>('any', { indexes: { a: 42 } });
   const untyped = await tango.map('untyped', { indexes: { city: 'address.city' } });
   await untyped.set(1, 2);
   await tango.dropIndex(untyped, 'town');

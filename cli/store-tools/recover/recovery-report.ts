@@ -1,4 +1,4 @@
-/** The report of `tangolog recover` (docs/operations/store-tools.md#recover), as data and as text. */
+/** The report of `tangolog recover` (docs/reference/recover.md), as data and as text. */
 import { show } from '../../../common/arguments.ts';
 import { count } from '../../../common/text/numbers.ts';
 import { formatLine } from '../../../tango-objects/export/json-lines.ts';

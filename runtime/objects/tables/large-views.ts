@@ -249,7 +249,7 @@ export class LargeViews {
   /**
    * Has the old table collected. Pauses FIRST: a collection that begins while the rebase is on the stack
    * retains the table. It sometimes survives anyway, so a large table gets a second collection before the
-   * next table is loaded. docs/operations/memory.md allows for only two tables.
+   * next table is loaded. docs/reference/memory.md allows for only two tables.
    */
   *#release(bytes: number, tableBytes: number): Procedure<void> {
     yield* pause(1);

@@ -1,5 +1,5 @@
 /**
- * Measures the table of durability.md#disk-space, and checks the limit for backups without history:
+ * Measures the table of figures.md#disk-space, and checks the limit for backups without history:
  *
  *     DATA_MB=1,20,200 node dist/tango-objects/testing/disk/disk-space.test.js
  */
