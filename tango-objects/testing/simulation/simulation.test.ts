@@ -64,17 +64,21 @@ simulation(`satisfies all invariants in ${SEEDS} seeds`, () => {
   console.log(`${report.seeds} seeds`);
 });
 
-simulation('accepts the stale view of an owner that cannot catch up on a full log', () => {
-  assert.not.throws(() =>
-    runSeed(560_084, {
-      ...run,
-      run: (seed, createSimulation) => {
-        simulateObjects(seed, createSimulation);
-        return undefined;
-      },
-    }),
-  );
-});
+for (const [pinned, name] of [
+  [560_084, 'accepts the stale view of an owner that cannot catch up on a full log'],
+  [213_160_284, 'a client that dies within transact() starts no further transaction'],
+] as const)
+  simulation(name, () => {
+    assert.not.throws(() =>
+      runSeed(pinned, {
+        ...run,
+        run: (seed, createSimulation) => {
+          simulateObjects(seed, createSimulation);
+          return undefined;
+        },
+      }),
+    );
+  });
 
 simulation('is deterministic for a given seed', () => {
   for (let seed = 1; seed <= (IS_LONG ? 10 : 2); seed++) {
