@@ -79,6 +79,8 @@ function isDiscarded({ memory }: TangoParts): boolean {
 /** From now on, close() rejects if a change that is pending or not durable yet turns out not to be stored. */
 export function watchChanges({ memory, host, owner }: TangoParts): void {
   const { threads, sequencer, capabilities, journalStats } = memory;
+  // A migration closes the log itself. The changes that it cuts off reject only their own promises.
+  if (owner !== undefined && sequencer.isLockedPermanently()) return;
   let hasChanges = host.client.pending.beginClose() || host.hasDiskWaiters;
   if (owner !== undefined) {
     threads.markClosing();

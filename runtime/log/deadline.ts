@@ -1,8 +1,9 @@
 /** Deadlines and retry waits for log operations, and the errors that they throw when time runs out. */
 import type { ActorId } from '../../actors/message.ts';
-import { TangoError } from '../../common/tango-error.ts';
+import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { hasActorThreads } from './client-options.ts';
 import type { LogAccess } from './log-access.ts';
+import { closedError } from './open-state.ts';
 import { ACTOR_EXITED, type Procedure, pause } from './procedure.ts';
 
 /**
@@ -54,6 +55,8 @@ export class RepairBackoff {
     const { memory } = this.#client;
     // Detect that the owner has closed the log. A blocked thread gets no event for that.
     if (memory.threads.closed() && !hasActorThreads(memory)) throw interruptedError();
+    // A log that has moved to etcd is closed only after its pools, whose tasks may be waiting here.
+    if (memory.sequencer.isLockedPermanently()) throw withUnknownOutcome(closedError());
     if (this.#client.context.now() >= this.#endMs) {
       // Postpone the next repair FIRST, so that other threads get another chance during and after this
       // repair.

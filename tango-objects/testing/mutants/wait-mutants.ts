@@ -86,6 +86,18 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
     seenBy: [CLOSING, 'the sync of an earlier change'],
   },
   {
+    what: 'close() reports a change that a migration has cut off',
+    file: DRAIN,
+    edits: [['sequencer.isLockedPermanently()', 'false']],
+    seenBy: [CLOSING, 'after a migration'],
+  },
+  {
+    what: 'a change waits for a log that has migrated',
+    file: 'runtime/log/deadline',
+    edits: [['memory.sequencer.isLockedPermanently()', 'false']],
+    seenBy: [CLOSING, 'after a migration'],
+  },
+  {
     what: 'a pool terminates a thread whose change waits',
     file: 'tango-objects/pool/tango-pool',
     edits: [['await this.#settle()', 'undefined']],

@@ -113,6 +113,16 @@ test('resolves after a change has failed before it, and if a change is rejected 
   deepEqual(await Promise.all(outcomes), ['ERR_LOG_FULL', 'ERR_ASSERTION', 'ERR_LOG_FULL']);
 });
 
+test('after a migration, a change fails at once, and the close does not report it', async () => {
+  const store = await new SlowStore(logs).open();
+  const { map, owner, views } = store;
+  views.client.memory.sequencer.lockPermanently();
+  equal(await outcomeOf(map.set('key', 1)), 'ERR_CLOSED');
+  const outcomes = await Promise.all([map.set('key', 2), owner.close()].map(outcomeOf));
+  await store.discard();
+  deepEqual(outcomes, ['ERR_CLOSED', 'none']);
+});
+
 test('runs a queued transaction that reads a value from the log', async () => {
   const store = await new SlowStore(logs).open();
   const values = await store.writer.map<string, string>('values', { values: 'log' });

@@ -1,4 +1,5 @@
-/** The task module of closing-changes.test.ts and new-indexes.test.ts. */
+/** The task module of closing-changes.test.ts, new-indexes.test.ts and moves.test.ts. */
+import type { TangoError } from '../../../common/tango-error.ts';
 import type { Tango } from '../../tango.ts';
 
 const LARGE = 'x'.repeat(3 * 2 ** 20);
@@ -15,6 +16,16 @@ export async function setForEver(tango: Tango, isBlocking: boolean): Promise<nev
   for (let key = 0; ; key++) {
     if (isBlocking) map.setSync(`${key}`, LARGE);
     else await map.set(`${key}`, LARGE);
+  }
+}
+
+/** Counts until a change fails, and returns its code. */
+export async function addUntilFailure(tango: Tango, name: string): Promise<string> {
+  const counter = await tango.counter(name);
+  try {
+    for (;;) await counter.add(1);
+  } catch (error) {
+    return (error as TangoError).code;
   }
 }
 
