@@ -11,7 +11,7 @@ import { readMachine } from '../common/text/machine.ts';
 import { count } from '../common/text/numbers.ts';
 import { UsageError } from '../common/text/option-values.ts';
 import { benchCommand } from './experiments/bench-command.ts';
-import { quoteFigures, ratiosOf, writeFigures } from './figures/figures-page.ts';
+import { failuresOf, quoteFigures, ratiosOf, writeFigures } from './figures/figures-page.ts';
 import { rowsOf, type Step, sectionsOf, stepsOf } from './figures/page-plan.ts';
 import { drawRatios } from './figures/ratio-chart.ts';
 import { ROUNDS, runRounds, type StepRun } from './figures/rounds.ts';
@@ -77,9 +77,11 @@ async function measureFigures(quick: boolean, title: string | undefined): Promis
   // Under another name, the results remain available, but the next call measures again.
   const finished = `${folder}-${Date.now()}`;
   renameSync(folder, finished);
-  console.log(
-    `\n${quick ? 'Every value can be measured' : `Updated ${Object.keys(files).join(', ')}`}.`,
-  );
+  console.log(['', ...failuresOf(rounds)].join('\n'));
+  const failures = rounds.flatMap(Object.values).flatMap((step) => step.peerFailures ?? []);
+  if (!quick) console.log(`Updated ${Object.keys(files).join(', ')}.`);
+  else if (failures.some(({ isRepeat }) => isRepeat)) process.exitCode = 1;
+  else console.log('Every value can be measured.');
   console.log(`The results of each round are in ${finished}.`);
 }
 
@@ -91,8 +93,8 @@ async function runStep(
   const startMs = performance.now();
   process.exitCode = await benchCommand([experiment], { quick, json, parameters });
   if (process.exitCode !== 0) throw new Error(`the experiment ${experiment} did not finish`);
-  const [{ results }] = JSON.parse(readFileSync(json, 'utf8')).results;
-  return { results, seconds: (performance.now() - startMs) / 1000 };
+  const [{ results, peerFailures }] = JSON.parse(readFileSync(json, 'utf8')).results;
+  return { results, peerFailures, seconds: (performance.now() - startMs) / 1000 };
 }
 
 /** Returns the section with this title, or the whole page if there is no title. */

@@ -78,4 +78,25 @@ points('passes its warm-up to the process of a trial', async () => {
   assert.ok(Number.isFinite(results[0].value));
 });
 
+points("repeats a peer's failed trial once, and still yields tangolog's result", async () => {
+  // The trial's process inherits this variable, and so exits before it loads a store.
+  const failing = 'data:text/javascript,if(process.send)process.exit(3)';
+  const knobs = { keys: 10 };
+  const peers = { other: { workload: 'objects', knobs: { ...knobs, store: 'postMessage' } } };
+  const row = { name: 'set', unit: 'sets/s', parameters: {}, workload: 'objects', knobs, peers };
+  const plan = { name: 'x', title: 'X', description: '', parameters: {}, rows: () => [row] };
+  const { NODE_OPTIONS = '' } = process.env;
+  process.env.NODE_OPTIONS = `${NODE_OPTIONS} --import=${failing}`;
+  const running = runExperiment(pointsExperiment(plan), 'quick');
+  const { results, peerFailures = [] } = await within(EXPERIMENT_MS_MAX, 'a run', running).finally(
+    () => Object.assign(process.env, { NODE_OPTIONS }),
+  );
+  assert.ok(results[0].value > 0);
+  assert.equal(results[0].peers, {});
+  assert.equal(
+    peerFailures.map(({ peer, reason, isRepeat }) => [peer, /code 3/.test(reason), isRepeat]),
+    [false, true].map((isRepeat) => ['other', true, isRepeat]),
+  );
+});
+
 points.run();

@@ -53,7 +53,7 @@ export interface Row extends Pick<Result, 'name' | 'unit' | 'parameters'>, Point
   readonly limit?: number | PointSpec | ((figures: Metrics) => number | Promise<number>);
   /**
    * Points whose value is reported for comparison. A peer is omitted if it is not installed, does not support
-   * the knobs, or fails in every trial.
+   * the knobs, or fails in every trial and its repeat.
    */
   readonly peers?: Readonly<Record<string, PointSpec>>;
 }
@@ -78,8 +78,8 @@ export interface RowsPlan<P extends ExperimentParameters> extends Omit<Experimen
 }
 
 /**
- * A run is a smoke test if `repeats` is 1 and `seconds` is below this value. Its trials run in this
- * process, because starting a new process would take longer than a trial.
+ * A run is a smoke test if `repeats` is 1 and `seconds` is below this value. tangolog's trials run in this
+ * process, because starting a new process would take longer than a trial. A peer could crash or block it.
  */
 const SMOKE_SECONDS_LIMIT = 1;
 const SMOKE_WARM_UP_MS = 5;
@@ -104,7 +104,7 @@ export function pointsExperiment<P extends ExperimentParameters>(
       const measured = rows.filter((row) => isWanted(row, values) && points.add(row));
       for (const { peers = {}, limit } of measured) {
         if (typeof limit === 'object') points.add(limit);
-        for (const peer of Object.values(peers)) points.add(peer);
+        for (const [name, peer] of Object.entries(peers)) points.add(peer, name);
       }
       if (repeats === 1 && seconds < SMOKE_SECONDS_LIMIT)
         await points.runSmokeTrials(seconds, measured);
@@ -132,6 +132,8 @@ class Points {
   readonly #rejected = new Set<string>();
   readonly #points = new Map<string, Pick<Trial, 'point' | 'rate'>>();
   readonly #trials = new Map<string, TrialResult[]>();
+  /** The names of the points that measure another store. */
+  readonly #peers = new Map<string, string>();
 
   constructor(report: Report) {
     this.#report = report;
@@ -141,7 +143,7 @@ class Points {
    * Adds a point. If the workload rejects the point, for example because its store is not installed or does
    * not support the knobs, reports the reason in a note and returns false.
    */
-  add(spec: PointSpec): boolean {
+  add(spec: PointSpec, name?: string): boolean {
     const key = keyOf(spec);
     if (this.#points.has(key)) return true;
     const workload = workloadNamed(spec.workload);
@@ -155,7 +157,8 @@ class Points {
       this.#rejected.add(message);
       return false;
     }
-    const { rate } = spec;
+    const { rate, knobs } = spec;
+    if (name && (knobs.store ?? 'tangolog') !== 'tangolog') this.#peers.set(key, name);
     this.#points.set(key, { point, ...(rate === undefined ? {} : { rate }) });
     return true;
   }
@@ -177,50 +180,68 @@ class Points {
     for (const [key, trial] of this.#points) {
       this.#report.progress(`point ${this.#trials.size + 1} of ${this.#points.size}`);
       const workload = workloadNamed(trial.point.workload);
-      const run = (trialSeconds: number): Promise<TrialResult> =>
-        workload.run({ ...trial, repeat: 1, seconds: trialSeconds }, SMOKE_WARM_UP_MS);
+      const run = async (trialSeconds: number): Promise<TrialResult | undefined> => {
+        const short = { ...trial, repeat: 1, seconds: trialSeconds };
+        if (!this.#peers.has(key)) return workload.run(short, SMOKE_WARM_UP_MS);
+        return this.#runInNewProcess(key, short, SMOKE_WARM_UP_MS, rows);
+      };
       let result = await run(seconds);
       // On a busy machine, such a short trial may complete no operation. Retry with longer trials.
-      const isEmpty = (): boolean =>
-        result.figures.count === 0 ||
-        result.figures.rate_per_s === 0 ||
-        rows.some((row) => usesPoint(row, key) && !hasValue(row, result));
-      for (let longer = 0.1; isEmpty() && longer < SMOKE_RETRY_SECONDS_MAX; longer *= 4)
-        result = await run(longer);
-      this.#trials.set(key, [result]);
+      const isEmpty = (one: TrialResult): boolean =>
+        one.figures.count === 0 ||
+        one.figures.rate_per_s === 0 ||
+        rows.some((row) => usesPoint(row, key) && !hasValue(row, one));
+      for (let next = 0.1; result && isEmpty(result) && next < SMOKE_RETRY_SECONDS_MAX; next *= 4)
+        result = await run(next);
+      if (result) this.#trials.set(key, [result]);
+    }
+  }
+
+  /** Runs every point once, and repeats all points while another repeat fits before the deadline. */
+  async measure(schedule: Schedule, rows: readonly Row[]): Promise<void> {
+    const { seconds, warmUpMs, repeats, deadlineMs } = schedule;
+    const all = [...this.#points];
+    for (let repeat = 1; repeat <= repeats; repeat++) {
+      const startMs = performance.now();
+      const order = orderTrials(all.length, 1, Math.floor(Math.random() * SEED_LIMIT));
+      for (const [i, planned] of order.entries()) {
+        const [key, trial] = all[planned.point];
+        this.#report.progress(`point ${i + 1} of ${all.length}, repeat ${repeat}`);
+        const short = { ...trial, repeat, seconds, hasShortWarmUp: true };
+        const result = await this.#runInNewProcess(key, short, warmUpMs || undefined, rows);
+        if (result) this.#trials.set(key, [...(this.#trials.get(key) ?? []), result]);
+      }
+      const repeatMs = performance.now() - startMs;
+      if (repeat < repeats && performance.now() + repeatMs > deadlineMs)
+        return this.#report.note(`The time budget allowed ${repeat} of ${repeats} repeats.`);
     }
   }
 
   /**
-   * Runs every point once, and repeats all points while another repeat fits before the deadline. Rejects if
-   * the trial of a row fails, and on an interrupt. The failure of a peer or a limit becomes a note.
+   * Rejects if the trial of a row fails, and on an interrupt. The trial of a peer is repeated once. Any other
+   * failure becomes a note, and resolves to undefined.
    */
-  async measure(schedule: Schedule, rows: readonly Row[]): Promise<void> {
-    const { seconds, repeats, deadlineMs } = schedule;
-    const warmUpMs = schedule.warmUpMs || undefined;
-    await interruptible(INTERRUPTS, async (stop) => {
-      const all = [...this.#points];
-      for (let repeat = 1; repeat <= repeats; repeat++) {
-        const startMs = performance.now();
-        const order = orderTrials(all.length, 1, Math.floor(Math.random() * SEED_LIMIT));
-        for (const [i, planned] of order.entries()) {
-          const [key, trial] = all[planned.point];
-          this.#report.progress(`point ${i + 1} of ${all.length}, repeat ${repeat}`);
-          const short = { ...trial, repeat, seconds, hasShortWarmUp: true };
-          const outcome = await runTrial(short, { stop, warmUpMs });
-          if (outcome === 'interrupted') throw new Error('the experiment was interrupted');
-          if ('failure' in outcome) {
-            const label = labelOf(trial.point, Object.keys(trial.point.knobs));
-            const failure = `The trial ${trial.point.workload} ${label} ${outcome.failure}.`;
-            if (rows.some((row) => keyOf(row) === key)) throw new Error(failure);
-            this.#report.note(failure);
-          } else this.#trials.set(key, [...(this.#trials.get(key) ?? []), outcome.result]);
-        }
-        const repeatMs = performance.now() - startMs;
-        if (repeat < repeats && performance.now() + repeatMs > deadlineMs)
-          return this.#report.note(`The time budget allowed ${repeat} of ${repeats} repeats.`);
-      }
+  async #runInNewProcess(
+    key: string,
+    trial: Trial,
+    warmUpMs: number | undefined,
+    rows: readonly Row[],
+  ): Promise<TrialResult | undefined> {
+    const peer = this.#peers.get(key);
+    const label = `${trial.point.workload} ${labelOf(trial.point, Object.keys(trial.point.knobs))}`;
+    const outcome = await interruptible(INTERRUPTS, (stop) => {
+      if (peer === undefined) return runTrial(trial, { stop, warmUpMs });
+      return this.#report.tryPeer(peer, async (signal) => {
+        const one = await runTrial(trial, { stop: AbortSignal.any([stop, signal]), warmUpMs });
+        if (one !== 'interrupted' && 'failure' in one) throw new Error(`${label} ${one.failure}`);
+        return one;
+      });
     });
+    if (outcome === 'interrupted') throw new Error('the experiment was interrupted');
+    if (outcome === undefined || 'result' in outcome) return outcome?.result;
+    const failure = `The trial ${label} ${outcome.failure}.`;
+    if (rows.some((row) => keyOf(row) === key)) throw new Error(failure);
+    return void this.#report.note(failure);
   }
 }
 

@@ -11,6 +11,8 @@ const PERFORMANCE = /## Performance\n[\s\S]*?\n## /;
 const PEERS = ['lmdb', 'SQLite'];
 /** The marks after a label. The top of the page explains them. */
 const MARKS = / [†‡]/g;
+/** The cell of a peer whose trials have failed in all rounds. */
+const FAILED = 'failed';
 /** The units in which a result's unit is shown, from the largest to the smallest, with their sizes. */
 const SCALES: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   ns: { s: 1e9, ms: 1e6, µs: 1e3 },
@@ -34,7 +36,7 @@ export interface Ratio {
 
 /**
  * Replaces all tables, or only the tables of the section `onlyTitle`. `origin` describes the run, and is
- * written below the heading of the page or of that section.
+ * written below the heading of the page or of that section, followed by the failures of peers.
  */
 export function writeFigures(
   page: string,
@@ -42,6 +44,7 @@ export function writeFigures(
   origin: string,
   onlyTitle?: string,
 ): string {
+  const sentences = [`${origin}.`, ...failuresOf(rounds)];
   const sections = [...sectionsOf(page)].map(([title, section], index) => {
     if (onlyTitle !== undefined && title !== onlyTitle) return section;
     const text = section.replace(TABLE, (_table, comment: string) => {
@@ -56,10 +59,24 @@ export function writeFigures(
       ];
       return `${comment}\n${tableOf([heads, ...rows.map((row) => cellsOf(row, rounds))])}`;
     });
-    const originLine = index === 0 || title === onlyTitle ? `\n**Measured on:** ${origin}.\n` : '';
+    const originLine =
+      index === 0 || title === onlyTitle ? `\n**Measured on:** ${sentences.join(' ')}\n` : '';
     return text.replace(HEADING, (_all, heading) => heading + originLine);
   });
   return sections.join('');
+}
+
+/** Returns a sentence for each trial of a peer that has failed. */
+export function failuresOf(rounds: readonly Round[]): string[] {
+  return rounds.flatMap((round, i) =>
+    Object.entries(round).flatMap(([line, { peerFailures = [] }]) =>
+      peerFailures.map(({ peer, isRepeat }) => {
+        if (isRepeat) return 'The repeat failed too.';
+        const experiment = line.split(/[ ;]/)[0];
+        return `In round ${i + 1}, a trial of ${peer} in \`${experiment}\` failed, and was repeated.`;
+      }),
+    ),
+  );
 }
 
 /**
@@ -79,19 +96,25 @@ export function quoteFigures(readme: string, page: string): string {
   return readme.replace(PERFORMANCE, (section) => section.replace(TABLE_LINES, quoteTable));
 }
 
-/** Compares tangolog with the best peer in each row that the README quotes. Omits a row without a peer. */
+/**
+ * Compares tangolog with the best peer in each row that the README quotes. A tie with any peer rules out a
+ * win. Omits a row without a peer, and a row in which a peer has no value.
+ */
 export function ratiosOf(readme: string, page: string): Ratio[] {
   const rows = shownRowsOf(page);
   const labels = [...shownRowsOf(PERFORMANCE.exec(readme)?.[0] ?? '').keys()];
   return labels.flatMap((label) => {
     const row = findRow(rows, label);
+    if (PEERS.some((peer) => row[peer] === FAILED)) return [];
     const median = (store: string) => Number.parseFloat(row[store].replace(/[*,]/g, ''));
     const ratios = PEERS.filter((peer) => peer in row).map((peer): Ratio => {
       const [own, other] = [median('tangolog'), median(peer)];
       const verdict = row[`vs. ${peer}`].split(',')[0] as Ratio['verdict'];
       return { label, peer, ratio: row.unit === 'per s' ? own / other : other / own, verdict };
     });
-    return ratios.sort((a, b) => a.ratio - b.ratio).slice(0, 1);
+    const [best] = ratios.sort((a, b) => a.ratio - b.ratio);
+    const isTie = best?.verdict === 'win' && ratios.some(({ verdict }) => verdict === 'tie');
+    return best ? [isTie ? { ...best, verdict: 'tie' } : best] : [];
   });
 }
 
@@ -123,27 +146,31 @@ function cellsOf(row: FigureRow, rounds: readonly Round[]): string[] {
   if (samples.length === 0) throw new Error(`the row '${row.label}' was not measured`);
   const { unit, evidence } = samples[0].result;
   const isRate = unit.endsWith('/s');
-  const exact = samples[0].values.map((_, i) => spreadOf(samples.map(({ values }) => values[i])));
+  const exact = samples[0].values
+    .map((_, i) => samples.flatMap(({ values }) => values[i] ?? []))
+    .map((values) => (values.length > 0 ? spreadOf(values) : undefined));
   const scales = Object.entries(SCALES[unit] ?? { [isRate ? 'per s' : unit]: 1 });
   const [shownUnit, size] =
-    scales.find(([, one]) => exact.every(({ median }) => median >= one)) ??
+    scales.find(([, one]) => exact.every((spread) => !spread || spread.median >= one)) ??
     scales[scales.length - 1];
   // Compare the rounded values, so that a reader can check each verdict.
-  const spreads = exact.map(({ min, median, max }) =>
-    spreadOf([min, median, max].map((value) => Number((value / size).toPrecision(3)))),
-  );
+  const round = (value: number): number => Number((value / size).toPrecision(3));
+  const spreads = exact.map((one) => one && spreadOf([one.min, one.median, one.max].map(round)));
   const beats = (a: Spread, b: Spread): boolean =>
     isRate
       ? a.min > b.max && a.median >= b.median * WIN_RATIO_MIN
       : a.max < b.min && b.median >= a.median * WIN_RATIO_MIN;
-  const [own, ...others] = spreads;
+  const [own, ...others] = spreads as [Spread, ...(Spread | undefined)[]];
   const values = spreads.map((spread) => {
-    const bold = others.length > 0 && !spreads.some((other) => beats(other, spread)) ? '**' : '';
+    if (spread === undefined) return FAILED;
+    const isBest = spreads.every((other) => other !== undefined && !beats(other, spread));
+    const bold = others.length > 0 && isBest ? '**' : '';
     return `${bold}${digits(spread.median)}${bold} (${digits(spread.min)}–${digits(spread.max)})`;
   });
   const marks =
     (evidence?.isOversubscribed ? ' †' : '') + (samples.length < rounds.length ? ' ‡' : '');
   const verdicts = others.map((other) => {
+    if (other === undefined) return '–';
     const ratio = digits(isRate ? own.median / other.median : other.median / own.median, 2);
     if (beats(own, other)) return `win, ${ratio} ×`;
     return beats(other, own) ? `loss, ${ratio} ×` : 'tie';

@@ -23,8 +23,10 @@ function resultOf(value: number, p: number, unit = 'gets/s'): Result {
   return { name: 'get', unit, value, parameters: {}, peers: { p } };
 }
 
+const stepOf = (...results: Result[]) => ({ results });
+
 function roundsOf(own: number[], peer: number[], unit?: string): Round[] {
-  return own.map((value, i) => ({ objects: [resultOf(value, peer[i], unit)] }));
+  return own.map((value, i) => ({ objects: stepOf(resultOf(value, peer[i], unit)) }));
 }
 
 function rowOf(own: number[], peer: number[], unit?: string): string | undefined {
@@ -66,7 +68,9 @@ figures(
     const readme = '## Performance\n\n| measurement |\n| - |\n| a |\n| alone |\n\n## Next';
     const peers = { 'one thread': 9000, lmdb: 2000, SQLite: 500 };
     const compare = (own: number[], unit: string) => {
-      const rounds = own.map((value) => ({ objects: [{ ...resultOf(value, 1, unit), peers }] }));
+      const rounds = own.map((value) => ({
+        objects: stepOf({ ...resultOf(value, 1, unit), peers }),
+      }));
       return ratiosOf(readme, writeFigures(plan, rounds, 'here'));
     };
     const label = 'a';
@@ -77,6 +81,22 @@ figures(
     ]);
   },
 );
+
+figures('the chart shows no win beside a tie, and no row in which a peer has failed', () => {
+  const plan = '# Page\n\n<!-- table lmdb, SQLite\nobjects\n| a | get\n-->\n';
+  const readme = '## Performance\n\n| measurement |\n| - |\n| a |\n\n## Next';
+  const peerFailures = [{ peer: 'SQLite', reason: '', isRepeat: true }];
+  const verdictsOf = (...others: object[]) => {
+    const rounds = others.map((other) => {
+      const result = { ...resultOf(400, 1), peers: { lmdb: 200, ...other } };
+      return { objects: { results: [result], peerFailures } };
+    });
+    return ratiosOf(readme, writeFigures(plan, rounds, 'here')).map(({ verdict }) => verdict);
+  };
+  assert.equal(verdictsOf({ SQLite: 100 }), ['win']);
+  assert.equal(verdictsOf({ SQLite: 100 }, { SQLite: 100 }, { SQLite: 500 }), ['tie']);
+  assert.equal(verdictsOf({}), []);
+});
 
 figures('draws a win and a loss by the same factor as bars of the same length', () => {
   const svg = drawRatios([
@@ -162,18 +182,18 @@ figures('refuses a missing, ambiguous or failed result', () => {
   const [row] = rowsOf(ONE_SECTION);
   const good = resultOf(1, 2);
   const evidence = evidenceOf('get', { succeeded: 9, failed: 1, threads: 1 });
-  assert.throws(() => sampleOf(row, []), /results=0/);
-  assert.throws(() => sampleOf(row, [good, good]), /results=2/);
-  assert.throws(() => sampleOf(row, [{ ...good, evidence }]), /failed=1/);
-  assert.throws(() => sampleOf(row, [resultOf(Number.NaN, 2)]), /no value for tangolog/);
-  assert.throws(() => sampleOf(row, [resultOf(1, 0)]), /no value for p/);
+  assert.throws(() => sampleOf(row, stepOf()), /results=0/);
+  assert.throws(() => sampleOf(row, stepOf(good, good)), /results=2/);
+  assert.throws(() => sampleOf(row, stepOf({ ...good, evidence })), /failed=1/);
+  assert.throws(() => sampleOf(row, stepOf(resultOf(Number.NaN, 2))), /no value for tangolog/);
+  assert.throws(() => sampleOf(row, stepOf(resultOf(1, 0))), /no value for p/);
 });
 
 figures('quotes one number per cell, and a dash for a store that was not measured', () => {
   const evidence = evidenceOf('get', { succeeded: 1, threads: 3 }, 2);
   const text = writeFigures(
     ONE_SECTION,
-    [{ objects: [{ ...resultOf(400, 200), evidence }] }],
+    [{ objects: stepOf({ ...resultOf(400, 200), evidence }) }],
     'here',
   );
   assert.match(text, '| objects † |');
@@ -187,8 +207,8 @@ figures('quotes one number per cell, and a dash for a store that was not measure
 });
 
 figures('rewrites one section, and names the run there', () => {
-  const both = [{ objects: [resultOf(400, 200)], size: [resultOf(600, 200)] }];
-  const one = [{ size: [resultOf(800, 200)] }];
+  const both = [{ objects: stepOf(resultOf(400, 200)), size: stepOf(resultOf(600, 200)) }];
+  const one = [{ size: stepOf(resultOf(800, 200)) }];
   const whole = writeFigures(TWO_SECTIONS, both, 'first');
   assert.match(whole, '# Page\n\n**Measured on:** first.\n');
   const text = writeFigures(whole, one, 'second', 'size');
@@ -211,9 +231,29 @@ figures(
     assert.equal(calls.splice(0), ['objects 1', 'size 1', 'objects 2', 'size 2']);
     const { rounds, seconds } = await runRounds(steps, 3, folder, recorderOf(calls, 1));
     assert.equal(calls, ['size 2', 'objects 3', 'size 3']);
-    assert.equal([rounds.map(({ size }) => size[0].value), seconds], [[1, 2, 3], 6]);
+    assert.equal([rounds.map(({ size }) => size.results[0].value), seconds], [[1, 2, 3], 6]);
   },
 );
+
+figures('continues after a peer has failed twice, and reports that on the page', async () => {
+  const pageAfter = async (failingRounds: number[], peer = 'p') => {
+    const run: RunStep = async (_step, round) => {
+      const result = resultOf(10, round);
+      if (!failingRounds.includes(round)) return { seconds: 1, results: [result] };
+      const peerFailures = [false, true].map((isRepeat) => ({ peer, reason: '', isRepeat }));
+      return { seconds: 1, results: [{ ...result, peers: {} }], peerFailures };
+    };
+    const { rounds } = await runRounds(stepsOf(ONE_SECTION, false), 4, temporaryDirectory(), run);
+    return writeFigures(ONE_SECTION, rounds, 'here');
+  };
+  const once = await pageAfter([1]);
+  const sentences =
+    'In round 1, a trial of p in `objects` failed, and was repeated. The repeat failed too.';
+  assert.match(once, `**Measured on:** here. ${sentences}\n`);
+  assert.match(once, '| **10.0** (10.0–10.0) | 3.00 (2.00–4.00) | win, 3.3 × |');
+  assert.match(await pageAfter([1, 2, 3, 4]), '| 10.0 (10.0–10.0) | failed | – |');
+  assert.match(await pageAfter([1], 'another').catch(String), /has no value for p/);
+});
 
 figures('omits the rounds that would exceed 40 minutes, but runs at least three', async () => {
   const counts: number[] = [];

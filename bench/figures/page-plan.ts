@@ -10,7 +10,12 @@
  * A step that ends with the word `slow` runs only in the first rounds.
  */
 import { findExperiment } from '../experiments/experiments.ts';
-import { isSelected, type ParameterValue, type Result } from '../harness/experiment.ts';
+import {
+  type ExperimentRun,
+  isSelected,
+  type ParameterValue,
+  type Result,
+} from '../harness/experiment.ts';
 
 /** Matches a comment with its peers and its lines, and the table below it if there is one. */
 export const TABLE = /(<!-- table(.*)\n([^>]*)\n-->\n)(?:\n(?:\|.*\n)+)?/g;
@@ -35,8 +40,10 @@ export interface Step {
   readonly rows: readonly FigureRow[];
 }
 
+export type StepResults = Pick<ExperimentRun, 'results' | 'peerFailures'>;
+
 /** The results of one round, by the line of their step. */
-export type Round = Readonly<Record<string, readonly Result[]>>;
+export type Round = Readonly<Record<string, StepResults>>;
 
 /** Returns the parts of the page by their titles. The part above the first section has the page's title. */
 export function sectionsOf(page: string): Map<string, string> {
@@ -80,13 +87,13 @@ export function stepsOf(text: string, isQuick: boolean): Step[] {
 }
 
 /**
- * Returns a row's result, and the values of tangolog and of each peer. Throws if a value is missing, or if
- * an operation failed.
+ * Returns a row's result, and the values of tangolog and of each peer. Throws if an operation failed, or if
+ * a value is missing. The value of a peer whose trial has failed twice may be missing, and is then undefined.
  */
 export function sampleOf(
   { label, selector, peers }: FigureRow,
-  results: readonly Result[],
-): { result: Result; values: number[] } {
+  { results, peerFailures = [] }: StepResults,
+): { result: Result; values: (number | undefined)[] } {
   const errorOf = (problem: string) => new Error(`the row '${label}' ${problem}`);
   const matches = results.filter((result) => isSelected(result, selector));
   if (matches.length !== 1) throw errorOf(`needs exactly one result: results=${matches.length}`);
@@ -98,7 +105,10 @@ export function sampleOf(
     tangolog: result.value,
     limit: result.limit,
   };
-  const values = ['tangolog', ...peers.map(({ name }) => name)].map((name) => {
+  const failed = peerFailures.flatMap(({ peer, isRepeat }) => (isRepeat ? peer : []));
+  const values = [{ heading: '', name: 'tangolog' }, ...peers].map(({ heading, name }) => {
+    const hasFailed = failed.includes(name) || failed.includes(heading);
+    if (hasFailed && found[name] === undefined) return undefined;
     const value = found[name] ?? Number.NaN;
     if (!Number.isFinite(value) || value <= 0) throw errorOf(`has no value for ${name}`);
     return value;

@@ -5,8 +5,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ExperimentRun } from '../harness/experiment.ts';
-import { type Round, type Step, sampleOf } from './page-plan.ts';
+import { type Round, type Step, type StepResults, sampleOf } from './page-plan.ts';
 
 /** With five samples each, the ranges of two equally fast stores are disjoint in 1 of 126 rows. */
 export const ROUNDS = 5;
@@ -16,12 +15,12 @@ const ROUNDS_MIN = 3;
 const SECONDS_MAX = 39 * 60;
 
 /** The results of a step, and its duration including the start of its process. */
-export type StepRun = Pick<ExperimentRun, 'results' | 'seconds'>;
+export type StepRun = StepResults & { readonly seconds: number };
 export type RunStep = (step: Step, round: number) => Promise<StepRun>;
 
 /**
  * Runs up to `count` rounds. Each complete step is saved in `folder`, and a later call does not repeat it.
- * Rejects as soon as a step lacks a value. `seconds` includes the saved steps.
+ * Rejects as soon as a step lacks a value, unless a peer has failed. `seconds` includes the saved steps.
  */
 export async function runRounds(
   steps: readonly Step[],
@@ -35,11 +34,11 @@ export async function runRounds(
     const isFurther = number > ROUNDS_MIN;
     const due = steps.filter(({ isSlow }) => !(isSlow && isFurther));
     if (due.length === 0 || (isFurther && seconds + furtherSeconds > SECONDS_MAX)) break;
-    const round: Record<string, StepRun['results']> = {};
+    const round: Record<string, StepRun> = {};
     let withoutSlow = 0;
     for (const step of due) {
       const measured = await runOnce(step, number, folder, run);
-      round[step.line] = measured.results;
+      round[step.line] = measured;
       seconds += measured.seconds;
       if (!step.isSlow) withoutSlow += measured.seconds;
     }
@@ -55,7 +54,7 @@ async function runOnce(step: Step, round: number, folder: string, run: RunStep):
   const saved = join(folder, `${round}-${step.experiment}-${hash}.json`);
   if (existsSync(saved)) return JSON.parse(readFileSync(saved, 'utf8'));
   const measured = await run(step, round);
-  for (const row of step.rows) sampleOf(row, measured.results);
+  for (const row of step.rows) sampleOf(row, measured);
   // A kill must not leave half a file under the final name.
   writeFileSync(`${saved}.new`, JSON.stringify(measured, null, 2));
   renameSync(`${saved}.new`, saved);

@@ -9,11 +9,15 @@
  */
 import { type Machine, readMachine } from '../../common/text/machine.ts';
 import { type Evidence, evidenceOf, type Work } from './evidence.ts';
+import { describeFailure, type PeerFailure, type PeerTrial, runPeerTrial } from './peer-trial.ts';
 
 export type ParameterValue = number | string | boolean | readonly number[] | readonly string[];
 
 /** `quick` is for a smoke test, `default` ends within a minute, and `full` has no time limit. */
 export type Size = 'quick' | 'default' | 'full';
+
+/** The time after which the trial of a peer counts as hanging. */
+const PEER_MS_MAX = { quick: 60_000, default: 300_000, full: 900_000 };
 
 /** The value of each parameter for each size. A parameter without a `default` uses its `full` value. */
 export type Parameters = Readonly<
@@ -63,6 +67,11 @@ export interface Report {
   progress(status: string): void;
   /** Adds a sentence that is printed below the results. */
   note(sentence: string): void;
+  /**
+   * Runs a trial of the peer with this name in `Result.peers`. A trial that fails or hangs is reported, and
+   * repeated once. Resolves to undefined if the repeat fails too.
+   */
+  tryPeer<T>(peer: string, trial: PeerTrial<T>): Promise<T | undefined>;
 }
 
 export interface Experiment<P extends Parameters = Parameters> {
@@ -84,6 +93,8 @@ export interface ExperimentRun {
   readonly machine: Machine;
   readonly results: readonly Result[];
   readonly notes: readonly string[];
+  /** Each failure also has a note. */
+  readonly peerFailures?: readonly PeerFailure[];
   readonly seconds: number;
 }
 
@@ -119,17 +130,25 @@ export async function runExperiment(
     results.push({ ...result, ...ratio, evidence: evidenceOf(name, work) });
     progress(`result ${results.length}: ${name}`);
   };
+  const peerFailures: PeerFailure[] = [];
+  const note = (sentence: string): void => void notes.push(sentence);
+  const tryPeer: Report['tryPeer'] = (peer, trial) =>
+    runPeerTrial(peer, trial, PEER_MS_MAX[size], (failure) => {
+      peerFailures.push(failure);
+      note(describeFailure(failure));
+    });
   const parameters = Object.fromEntries(
     Object.entries(experiment.parameters).map(([name, by]) => [name, by[size] ?? by.full]),
   );
   Object.assign(parameters, overrides);
   shorten(parameters, share);
   const startMs = performance.now();
-  await experiment.run(parameters, { add, progress, note: (sentence) => notes.push(sentence) });
+  await experiment.run(parameters, { add, progress, note, tryPeer });
   const seconds = (performance.now() - startMs) / 1000;
   const { name, title } = experiment;
   const quick = size === 'quick';
-  return { name, title, quick, size, parameters, machine: readMachine(), results, notes, seconds };
+  const machine = readMachine();
+  return { name, title, quick, size, parameters, machine, results, notes, peerFailures, seconds };
 }
 
 /** Shortens an experiment of workload trials: it gets fewer repeats, or shorter trials if it has just one. */

@@ -93,12 +93,13 @@ async function measureSets(etcd: EtcdOptions, plan: SetsPlan, report: Report): P
     const own = await measureRate(() => setAll(underWay), ONCE);
     const batches = (await countBatches(client, etcd)) - batchesBefore;
     const bytes = Math.ceil((tango.stats().all.appendedBytes - bytesBefore) / batches);
-    const plain = await measureRate(() => putAll(bytes), ONCE);
+    const plain = await report.tryPeer('plain etcd', () => measureRate(() => putAll(bytes), ONCE));
     rates.push(own.median);
-    limits.push((plain.median * (sets - setsBefore)) / batches);
+    if (plain) limits.push((plain.median * (sets - setsBefore)) / batches);
   }
   const result = rateResult('set', 'sets/s', spreadOf(rates), { underWay, valueBytes });
-  report.add({ ...result, limit: spreadOf(limits).median }, workOf(sets));
+  const limit = limits.length > 0 && { limit: spreadOf(limits).median };
+  report.add({ ...result, ...limit }, workOf(sets));
   await tango.close();
   client.close();
 }

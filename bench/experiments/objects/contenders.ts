@@ -3,7 +3,7 @@
  * build, a peer if it is installed, and the built checkout at the path TANGOLOG_BASELINE, named after its
  * folder. The measuring processes import this file too, so it loads no store until it is asked to.
  */
-import { execFile } from 'node:child_process';
+import { type ExecFileException, execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -58,19 +58,39 @@ export function findContenders(report: Report): Contender[] {
   return contenders;
 }
 
+/** Runs a contender's trial. Only a failure of this build rejects: see `Report.tryPeer`. */
+export function tryContender<T>(
+  { name, build }: Contender,
+  report: Report,
+  trial: (signal?: AbortSignal) => Promise<T>,
+): Promise<T | undefined> {
+  return build === TANGOLOG.build ? trial() : report.tryPeer(name, trial);
+}
+
+/** The options of a store, and a signal that kills its process. */
+export type Stoppable<Store> = Store & { readonly signal?: AbortSignal | undefined };
+
 /**
  * Returns a function that runs a task of `program` in a new process, and resolves to the last line of JSON
- * that the process printed. It kills the process after `timeoutMs` ms, unless `timeoutMs` is 0.
+ * that the process printed. With `timeoutMs`, the process is killed after that time. It may also kill itself
+ * earlier, and in both cases its last line counts.
  */
 export function runnerOf<Task, Output = Metrics, Store = StoreOptions>(program: URL) {
-  return async (store: Store, task: Task, timeoutMs = 0): Promise<Output> => {
+  return async (stoppable: Stoppable<Store>, task: Task, timeoutMs = 0): Promise<Output> => {
+    const { signal, ...store } = stoppable;
+    signal?.throwIfAborted();
     const args = [fileURLToPath(program), JSON.stringify([store, task])];
     const options = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
     const exited = promisify(execFile)(process.execPath, args, options);
-    const { stdout } = await exited.catch((error: { killed: boolean; stdout: string }) => {
-      if (error.killed && error.stdout !== '') return error;
-      throw error;
-    });
+    // The option `signal` of execFile() would send SIGTERM, which does not end a stopped process.
+    const kill = (): unknown => exited.child.kill('SIGKILL');
+    signal?.addEventListener('abort', kill);
+    const { stdout } = await exited
+      .catch((error: ExecFileException & { stdout: string }) => {
+        if (timeoutMs > 0 && error.signal === 'SIGKILL' && error.stdout !== '') return error;
+        throw error;
+      })
+      .finally(() => signal?.removeEventListener('abort', kill));
     return JSON.parse(stdout.trimEnd().split('\n').at(-1)!);
   };
 }

@@ -33,7 +33,7 @@ const NAME = 'elements';
 /** Pauses and garbage collections are reported within this time. */
 const SETTLE_MS = 10;
 
-/** An index in which 100 elements share each index value. */
+/** 100 elements share each index value. The values are numbers, so this cannot be a field index. */
 const INDEXED = { indexes: { byHundred: (value: number): number => Math.floor(value / 100) } };
 const ENTRY = new Uint8Array(16);
 

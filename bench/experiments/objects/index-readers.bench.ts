@@ -4,7 +4,7 @@ import type { Experiment } from '../../harness/experiment.ts';
 import { spreadOf } from '../../harness/measure.ts';
 import { isPeerInstalled } from '../../stores/peer-packages.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
-import { findContenders, type Metrics, runnerOf, TANGOLOG } from './contenders.ts';
+import { findContenders, type Metrics, runnerOf, tryContender } from './contenders.ts';
 import type { Task } from './index-readers-process.ts';
 import type { RecordOptions } from './record-stores.ts';
 
@@ -36,14 +36,18 @@ export const experiment: Experiment<typeof parameters> = {
       const { readers } = task;
       const runs = contenders.map((): Metrics[] => []);
       for (let repeat = 0; repeat < repeats; repeat++) {
-        for (const [i, { name, build }] of contenders.entries()) {
-          report.progress(`${task.kind}, ${readers} readers: ${name}`);
-          runs[i].push(await measure(build, task));
+        for (const [i, contender] of contenders.entries()) {
+          report.progress(`${task.kind}, ${readers} readers: ${contender.name}`);
+          const trial = (signal?: AbortSignal) => measure(contender.build, task, signal);
+          const metrics = await tryContender(contender, report, trial);
+          if (metrics) runs[i].push(metrics);
         }
       }
       for (const name of Object.keys(runs[0][0])) {
-        const [value, ...others] = runs.map((all) => spreadOf(all.map((one) => one[name])).median);
-        const peers = Object.fromEntries(others.map((other, i) => [contenders[i + 1].name, other]));
+        const [[, value], ...others] = runs.flatMap((all, i): [string, number][] =>
+          all.length ? [[contenders[i].name, spreadOf(all.map((one) => one[name])).median]] : [],
+        );
+        const peers = Object.fromEntries(others);
         report.add(
           {
             name,
@@ -59,10 +63,9 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-async function measure(build: string | undefined, task: Task): Promise<Metrics> {
+async function measure(build: string | undefined, task: Task, signal?: AbortSignal) {
   using folder = new TrialFolder(tmpdir());
-  // An earlier build may lack stored indexes.
-  const store = { build, directory: folder.path, isStored: build === TANGOLOG.build };
+  const store = { build, directory: folder.path, signal };
   await run(store, { ...task, kind: 'load' });
   return await run(store, task);
 }

@@ -2,10 +2,11 @@
  * A program that runs one task of the experiment `large-maps`, and the threads of that task. Its argument is
  * `[PackageOptions, Task]` as JSON, and it prints `Results` as JSON. Every value that it reads is checked.
  */
-import { deepEqual, equal } from 'node:assert/strict';
+import { deepEqual, equal, ok } from 'node:assert/strict';
 import { once } from 'node:events';
-import { appendFileSync, createReadStream } from 'node:fs';
+import { appendFileSync, createReadStream, writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { setImmediate, setTimeout } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { keysOf } from '../../harness/random.ts';
 import {
@@ -19,14 +20,16 @@ import {
 } from './package-stores.ts';
 
 /**
- * `start` is `restart` followed by new threads, and `use` is `read` followed by overwrites. `lines` is the
- * path of an export.
+ * `start` is `restart` followed by new threads, and `use` is `read` followed by overwrites. `recover` is the
+ * restart after `kill`. `lines` is the path of an export.
  */
-export type Task = Readonly<Record<'records' | 'threadCount' | 'loopMs' | 'overwriteMs', number>> &
+export type Task = Readonly<Record<Size, number>> &
   (
-    | { readonly kind: 'load' | 'restart' | 'start' | 'read' | 'use' }
+    | { readonly kind: 'load' | 'restart' | 'start' | 'read' | 'use' | 'kill' | 'recover' }
     | { readonly kind: 'write lines' | 'import'; readonly lines: string }
   );
+
+type Size = 'records' | 'threadCount' | 'loopMs' | 'overwriteMs' | 'steadyRate' | 'steadyMs';
 
 export type Results = Record<string, ReturnType<typeof result>>;
 
@@ -36,9 +39,13 @@ type FirstNs = Readonly<Record<'get' | 'query', number>>;
 const BATCH = 1000;
 const HOT_KEYS = 1000;
 const READS_PER_THREAD = 20_000;
+const STEADY_BATCH = 100;
+/** A record of the steady load has this `mtime`, plus the number of its batch. */
+const STEADY_MTIME = 1.9e12;
 
 const [options, task]: [PackageOptions, Task] = workerData ?? JSON.parse(process.argv[2]);
 const randomRecord = keysOf('uniform', task.records, 1);
+const steadyBatches = Math.ceil((task.steadyRate * task.steadyMs) / 1000 / STEADY_BATCH);
 
 const rssMiB = () => process.memoryUsage.rss() / 2 ** 20;
 const nsSince = (startMs: number) => 1e6 * (performance.now() - startMs);
@@ -86,6 +93,12 @@ async function runTask(): Promise<Results | undefined> {
   checkOwner(store, 0);
   const firstNs = { get, query: nsSince(startMs) };
   if (!isMainThread) return void (await runThread(store, firstNs));
+  if (task.kind === 'kill') return await overwriteAndDie(store);
+  if (task.kind === 'recover') {
+    const { mtime } = store.get(nameOf(0));
+    ok(mtime >= STEADY_MTIME + steadyBatches, 'the last acknowledged batch survives the kill');
+    return { 'first query, kill': result(firstNs.query, 'ns', 1) };
+  }
   const restart = {
     'first get, restart': result(get, 'ns', 1),
     'first query, restart': result(firstNs.query, 'ns', 1),
@@ -245,6 +258,27 @@ async function overwrite(store: PackageStore): Promise<Results> {
     'overwrites, reader pause': result(await reader.stop(sets), 'ns', sets, 2),
     'overwrites, peak RSS': result(peakMiB, 'MiB', sets, 2),
   };
+}
+
+/**
+ * Overwrites random records at a steady rate, and kills the process during one more batch. Every store gets
+ * the same batches. Each batch ends with record 0.
+ */
+async function overwriteAndDie(store: PackageStore): Promise<undefined> {
+  const put = (batch: number): Promise<unknown> => {
+    const numbers = [...Array.from({ length: STEADY_BATCH - 1 }, randomRecord), 0];
+    return store.put(numbers.map((n) => [nameOf(n), packageOf(n, STEADY_MTIME + batch)]));
+  };
+  const startMs = performance.now();
+  for (let batch = 1; batch <= steadyBatches; batch++) {
+    await put(batch);
+    const dueMs = startMs + (task.steadyMs * batch) / steadyBatches;
+    await setTimeout(Math.max(0, dueMs - performance.now()));
+  }
+  writeSync(1, '{}\n');
+  void put(steadyBatches + 1);
+  await setImmediate();
+  process.kill(process.pid, 'SIGKILL');
 }
 
 void runTask().then((results) => isMainThread && console.log(JSON.stringify(results)));

@@ -1,4 +1,4 @@
-/** Measures loading, start-up, memory, reads and overwrites of a large map with two indexes, on disk. */
+/** Measures loading, restarts, memory, reads and overwrites of a large map with two indexes, on disk. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { type Experiment, isWanted } from '../../harness/experiment.ts';
 import { isPeerInstalled } from '../../stores/peer-packages.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
-import { findContenders, runnerOf, TANGOLOG } from './contenders.ts';
+import { findContenders, runnerOf, type Stoppable, TANGOLOG, tryContender } from './contenders.ts';
 import type { Results, Task } from './large-maps-process.ts';
 import type { PackageOptions } from './package-stores.ts';
 
@@ -24,10 +24,13 @@ const parameters = {
   /** The duration of a loop of reads. An equally long warm-up precedes it. */
   loopMs: { quick: 5, default: 150, full: 1000 },
   overwriteMs: { quick: 20, default: 1000, full: 20_000 },
+  /** The rate and the duration of the overwrites that end with `kill -9`. */
+  steadyRate: { quick: 4000, full: 4000 },
+  steadyMs: { quick: 100, default: 500, full: 20_000 },
 } as const;
 
 type Sizes = Record<keyof typeof parameters, number>;
-type Contender = Pick<PackageOptions, 'build' | 'peer' | 'isSorted' | 'isStored' | 'cacheBytes'>;
+type Contender = Stoppable<Omit<PackageOptions, 'directory'>>;
 /** Returns false if the result with this name may be skipped. */
 type Wants = (name: string) => boolean;
 
@@ -41,23 +44,28 @@ const OF_READS = ['get, hot keys', 'get, random keys', 'query', 'query, keys', '
 const OF_OVERWRITES = ['', ', writer pause', ', reader pause', ', peak RSS'].map(
   (part) => `overwrites${part}`,
 );
+const OF_KILL = 'first query, kill';
 
+/** Field indexes are stored by default, so this variant has the results of the plain map. */
 const STORED = ', stored indexes';
+const UNSTORED = ', unstored indexes';
 const CACHED = ', cache';
 const LARGER = ', larger map';
 /** The results that are also reported for a variant of the unsorted map, by the suffix of their names. */
 const VARIANTS = {
   [STORED]: ['first query, restart', 'load', 'file'],
-  [CACHED]: ['first query, restart', 'RSS', ...OF_READS, 'overwrites'],
+  [UNSTORED]: ['first query, restart', 'load', 'file'],
+  [CACHED]: ['first query, restart', 'RSS', ...OF_READS, 'overwrites', OF_KILL],
   [LARGER]: [...OF_LOAD, ...OF_START],
 };
 type Variant = keyof typeof VARIANTS;
 const CACHE_BYTES = 8 * 2 ** 20;
+const KILL_MS_MAX = 600_000;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'large-maps',
   title: 'Large maps in many threads',
-  description: 'Loading, start-up, memory, reads and overwrites, compared with lmdb and SQLite.',
+  description: 'Loading, restarts, memory, reads and overwrites, compared with lmdb and SQLite.',
   parameters,
   async run(sizes, report) {
     const contenders = [];
@@ -71,20 +79,21 @@ export const experiment: Experiment<typeof parameters> = {
     const wantsOf = (object: string) => (name: string) =>
       isWanted({ name, parameters: { object } }, sizes);
     const wantsOfPeer = (name: string) => wantsOf('map')(name) || wantsOf('sortedMap')(name);
-    const hasSorted = [...OF_LOAD, ...OF_START, ...OF_READS, ...OF_OVERWRITES].some(
+    const hasSorted = [...OF_LOAD, ...OF_START, ...OF_READS, ...OF_OVERWRITES, OF_KILL].some(
       wantsOf('sortedMap'),
     );
     for (const object of hasSorted ? ['map', 'sortedMap'] : ['map']) {
       const measured: Results[] = [];
-      for (const { name, build } of contenders) {
+      for (const contender of contenders) {
+        const { name, build } = contender;
         report.progress(`${object}: ${name}`);
-        if (build === undefined)
-          ofPeers[name] ??= await measure({ peer: name }, sizes, wantsOfPeer);
-        measured.push(
+        const trial = (signal?: AbortSignal) =>
           build
-            ? await measure({ build, isSorted: object !== 'map' }, sizes, wantsOf(object))
-            : ofPeers[name],
-        );
+            ? measure({ build, isSorted: object !== 'map', signal }, sizes, wantsOf(object))
+            : measure({ peer: name, signal }, sizes, wantsOfPeer);
+        const results = ofPeers[name] ?? (await tryContender(contender, report, trial)) ?? {};
+        if (build === undefined) ofPeers[name] = results;
+        measured.push(results);
       }
       for (const [name, { unit, value, ...work }] of Object.entries(measured[0])) {
         const others = contenders.map((peer, i) => [peer.name, measured[i][name]?.value]).slice(1);
@@ -112,19 +121,19 @@ async function hasHistoryBytes(build: string | undefined): Promise<boolean> {
 async function measure(contender: Contender, sizes: Sizes, wants: Wants): Promise<Results> {
   // A peer always stores its indexes, and an earlier build may lack the options. They run once for all.
   const isThisBuild = contender.build === TANGOLOG.build;
-  const suffixes = isThisBuild ? [''] : ['', STORED, CACHED];
+  const suffixes = isThisBuild ? ['', STORED] : ['', STORED, UNSTORED, CACHED];
   const results = await withLoaded(contender, sizes, (store) =>
     reopen(store, sizes, (name) => suffixes.some((suffix) => wants(name + suffix))),
   );
   if (contender.isSorted) return results;
   if (wants('import')) Object.assign(results, await measureImport(contender, sizes));
+  Object.assign(results, variantOf(results, STORED));
   if (!isThisBuild)
-    return { ...results, ...variantOf(results, STORED), ...variantOf(results, CACHED) };
-  const stored = { build: TANGOLOG.build, isStored: true };
+    return { ...results, ...variantOf(results, UNSTORED), ...variantOf(results, CACHED) };
   return {
     ...results,
-    ...(await measureVariant(STORED, stored, sizes, wants)),
-    ...(await measureVariant(CACHED, { ...stored, cacheBytes: CACHE_BYTES }, sizes, wants)),
+    ...(await measureVariant(UNSTORED, { ...contender, isUnstored: true }, sizes, wants)),
+    ...(await measureVariant(CACHED, { ...contender, cacheBytes: CACHE_BYTES }, sizes, wants)),
     ...(await measureLarger(sizes, wants)),
   };
 }
@@ -177,23 +186,25 @@ async function reopen(store: PackageOptions, sizes: Sizes, wants: Wants): Promis
   else if (OF_READS.some(wants)) kinds.push('read');
   const results: Results = {};
   for (const kind of kinds) Object.assign(results, await run(store, { ...sizes, kind }));
-  return results;
+  if (!wants(OF_KILL)) return results;
+  await run(store, { ...sizes, kind: 'kill' }, KILL_MS_MAX);
+  return { ...results, ...(await run(store, { ...sizes, kind: 'recover' })) };
 }
 
 /** Measures the CPU time of a whole process that imports the records from JSON lines. */
-async function measureImport({ build, peer }: Contender, sizes: Sizes): Promise<Results> {
+async function measureImport({ build, peer, signal }: Contender, sizes: Sizes): Promise<Results> {
   using folder = new TrialFolder(tmpdir());
   const [directory, lines] = ['store', 'lines.json'].map((name) => join(folder.path, name));
   mkdirSync(directory);
   await run({ directory }, { ...sizes, kind: 'write lines', lines });
   if (build === undefined)
-    return await run({ directory, peer }, { ...sizes, kind: 'import', lines });
+    return await run({ directory, peer, signal }, { ...sizes, kind: 'import', lines });
   const command = fileURLToPath(new URL('bench/tangolog.js', build));
   const printsCpu = `data:text/javascript,
     import { isMainThread } from 'node:worker_threads';
     if (isMainThread) process.on('exit', () => console.log(JSON.stringify(process.cpuUsage())));`;
   const args = ['--import', printsCpu, command, 'import', directory, lines];
-  const { stdout } = await promisify(execFile)(process.execPath, args);
+  const { stdout } = await promisify(execFile)(process.execPath, args, { signal });
   const { user, system } = JSON.parse(stdout.trimEnd().split('\n').at(-1)!);
   return {
     import: { value: 1000 * (user + system), unit: 'ns', succeeded: sizes.records, threads: 1 },

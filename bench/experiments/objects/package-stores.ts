@@ -13,8 +13,8 @@ export interface PackageOptions {
   readonly peer?: string | undefined;
   readonly directory: string;
   readonly isSorted?: boolean;
-  /** Whether the indexes have `stored: true`. A peer always stores its indexes. */
-  readonly isStored?: boolean;
+  /** Whether the indexes have `stored: false`. A peer always stores its indexes. */
+  readonly isUnstored?: boolean;
   readonly cacheBytes?: number;
   readonly historyBytes?: number | undefined;
   /** The log to attach to, in a worker thread. */
@@ -56,17 +56,16 @@ export function packageOf(n: number, mtime = 1.7e12 + n) {
 }
 
 export async function openPackages(options: PackageOptions): Promise<PackageStore> {
-  const { build, peer, isSorted, isStored, handle, ...openOptions } = options;
+  const { build, peer, isSorted, isUnstored, handle, ...openOptions } = options;
   if (build === undefined) return (peer === 'lmdb' ? openLmdb : openSqlite)(options.directory);
   const { attach, open } = (await import(build)) as typeof import('../../../index.ts');
   const tango = await (handle ? attach(handle) : open(openOptions));
-  const [by, each] = [({ section }: Package) => section, ({ files }: Package) => files];
-  const shared = { version: 1, ...(isStored && { stored: true }) };
-  // Earlier builds have no index versions.
-  const indexes =
-    'vacuum' in (tango as object)
-      ? { section: { by, ...shared }, file: { each, ...shared } }
-      : { section: by, file: { each } };
+  const indexes = isUnstored
+    ? ({
+        section: { by: 'section', stored: false },
+        file: { each: 'files', stored: false },
+      } as const)
+    : indexesFor(tango, { section: 'section', file: { each: 'files' } } as const);
   const map = await (isSorted
     ? tango.sortedMap<string, Package>('packages', { indexes })
     : tango.map<string, Package>('packages', { indexes }));
@@ -83,6 +82,22 @@ export async function openPackages(options: PackageOptions): Promise<PackageStor
         : (file) => map.find('file', file).map(([key]) => key),
     [Symbol.asyncDispose]: () => tango.close(),
   };
+}
+
+/** Returns the field indexes, or equivalent functions for an earlier build that has no field indexes. */
+export function indexesFor<Fields extends Record<string, string | { each: string }>>(
+  tango: object,
+  fields: Fields,
+): Fields {
+  if ('dropIndex' in tango) return fields;
+  const readerOf = (field: string) => (value: Record<string, unknown>) => value[field];
+  // Still earlier builds have no index versions.
+  const shared = 'vacuum' in tango ? { version: 1 } : undefined;
+  const functions = Object.entries(fields).map(([name, field]) => {
+    if (typeof field !== 'string') return [name, { each: readerOf(field.each), ...shared }];
+    return [name, shared ? { by: readerOf(field), ...shared } : readerOf(field)];
+  });
+  return Object.fromEntries(functions);
 }
 
 /** The part of an lmdb database that this file uses. */

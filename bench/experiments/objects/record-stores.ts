@@ -2,13 +2,12 @@
 import type { Tango, TangoHandle } from '../../../index.ts';
 import { loadPeer } from '../../stores/peer-packages.ts';
 import type { Sqlite } from '../../stores/sqlite.ts';
+import { indexesFor } from './package-stores.ts';
 
 export interface RecordOptions {
   /** The URL of a tangolog build's index.js. If undefined, the store is SQLite. */
   readonly build?: string | undefined;
   readonly directory: string;
-  /** Whether tangolog's indexes have `stored: true`. */
-  readonly isStored: boolean;
   /** The log to attach to, in a worker thread. */
   readonly handle?: TangoHandle | undefined;
 }
@@ -41,18 +40,12 @@ export function recordOf(n: number, pass: number, count: number) {
 }
 
 export async function openRecords(options: RecordOptions): Promise<RecordStore> {
-  const { build, directory, isStored, handle } = options;
+  const { build, directory, handle } = options;
   if (build === undefined) return openSqlite(directory);
   const { attach, open } = (await import(build)) as typeof import('../../../index.ts');
   const tango = await (handle ? attach(handle) : open({ directory }));
-  const shared = { version: 1, ...(isStored && { stored: true }) };
-  const map = await tango.map<string, Item>('packages', {
-    indexes: {
-      section: { by: ({ section }) => section, ...shared },
-      time: { by: ({ time }) => time, ...shared },
-      depends: { each: ({ depends }) => depends, ...shared },
-    },
-  });
+  const fields = { section: 'section', time: 'time', depends: { each: 'depends' } } as const;
+  const map = await tango.map<string, Item>('packages', { indexes: indexesFor(tango, fields) });
   return {
     tango,
     put: (batch) => Promise.all(batch.map((item) => map.set(item.name, item))),

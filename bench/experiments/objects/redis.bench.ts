@@ -49,20 +49,23 @@ export const experiment: Experiment<typeof parameters> = {
         using folder = new TrialFolder(tmpdir());
         const tango = await open({ directory: disk ? folder.path : undefined });
         await using tangolog = await callsOn(tango, window);
-        await using server = 'program' in found ? await startRedis(found.program, disk) : undefined;
-        await using peer = server && openRedis(server.socket, window);
-        for (const store of peer ? [tangolog, peer] : [tangolog]) {
-          await Promise.all(Array.from({ length: KEYS }, (_, n) => store.set(n)));
-          if ((await store.get(KEYS - 1)) !== VALUE)
-            throw new Error('a get did not return its value');
-        }
+        await fill(tangolog);
         for (const name of names) {
           const rateOf = (store: StoreCalls) =>
             measureRate(() => callFor({ ms, window }, store[name]), rounds);
           const workOf = watchLog(tango, 1);
           const rate = await rateOf(tangolog);
           const work = workOf(rate.operations);
-          const peers = peer ? { Redis: (await rateOf(peer)).median } : {};
+          const trialOf = (program: string) => async (signal: AbortSignal) => {
+            await using server = await startRedis(program, disk);
+            signal.addEventListener('abort', server[Symbol.asyncDispose]);
+            await using peer = openRedis(server.socket, window);
+            await fill(peer);
+            return await rateOf(peer);
+          };
+          const other =
+            'program' in found && (await report.tryPeer('Redis', trialOf(found.program)));
+          const peers = other ? { Redis: other.median } : {};
           report.add({ ...rateResult(name, 'operations/s', rate, { disk, window }), peers }, work);
         }
       }
@@ -72,6 +75,11 @@ export const experiment: Experiment<typeof parameters> = {
     );
   },
 };
+
+async function fill(store: StoreCalls): Promise<void> {
+  await Promise.all(Array.from({ length: KEYS }, (_, n) => store.set(n)));
+  if ((await store.get(KEYS - 1)) !== VALUE) throw new Error('a get did not return its value');
+}
 
 /** Returns `run`, a job handler, and `job`, which adds a job and resolves once the handler has run it. */
 function awaitableJobs(add: (n: number) => Promise<unknown>) {
@@ -115,8 +123,9 @@ function openRedis(socket: string, concurrency: number): StoreCalls {
     Queue: ClassWith<'add'>;
     Worker: ClassWith<'close'>;
   };
-  const redis = new Redis(socket, { enableAutoPipelining: concurrency > 1 });
-  const connection = new Redis(socket, { maxRetriesPerRequest: null });
+  // Without reconnects, the calls fail if the server dies.
+  const redis = new Redis(socket, { enableAutoPipelining: concurrency > 1, retryStrategy: null });
+  const connection = new Redis(socket, { maxRetriesPerRequest: null, retryStrategy: null });
   const queue = new Queue('jobs', { connection });
   const { job, run } = awaitableJobs((n) => queue.add('job', n, { removeOnComplete: true }));
   const worker = new Worker('jobs', run, { connection, concurrency });

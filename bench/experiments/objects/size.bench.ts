@@ -14,7 +14,14 @@ import {
 import { spreadOf } from '../../harness/measure.ts';
 import { memoryFolder } from '../../stores/memory-folder.ts';
 import { TrialFolder } from '../../workloads/trial-log.ts';
-import { type Contender, findContenders, type Metrics, runnerOf, TANGOLOG } from './contenders.ts';
+import {
+  type Contender,
+  findContenders,
+  type Metrics,
+  runnerOf,
+  TANGOLOG,
+  tryContender,
+} from './contenders.ts';
 import type { SizeTask } from './size-process.ts';
 
 const runInNewProcess = runnerOf<SizeTask>(new URL('./size-process.js', import.meta.url));
@@ -45,8 +52,9 @@ type Sizes = ParameterValues<typeof parameters>;
 class Samples {
   readonly #rounds = new Map<string, Metrics[]>();
 
-  add({ name }: Contender, metrics: Metrics): void {
-    this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), metrics]);
+  /** `metrics` is undefined if the trial has failed. */
+  add({ name }: Contender, metrics: Metrics | undefined): void {
+    if (metrics) this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), metrics]);
   }
 
   /** Reports tangolog's median as the value, and the medians of the other contenders as peers. */
@@ -93,21 +101,29 @@ async function measureHistory(contenders: Contender[], sizes: Sizes, report: Rep
   const change = { kind: 'change', changes: sizes.changes } as const;
   const wantsMemory = isWanted({ name: 'RSS', parameters: { place: 'memory' } }, sizes);
   for (const contender of contenders) {
-    using folder = new TrialFolder(tmpdir());
     const { build } = contender;
-    const used = { build, directory: join(folder.path, 'used') };
-    const fresh = { build, directory: join(folder.path, 'fresh') };
-    onDisk.add(contender, await runInNewProcess(used, change));
-    await runInNewProcess(fresh, { kind: 'change', changes: FEWEST_CHANGES });
-    for (let round = 0; round < sizes.rounds; round++) {
-      const metrics = await runInNewProcess(used, { kind: 'reopen' });
-      const { ns: freshNs } = await runInNewProcess(fresh, { kind: 'reopen' });
-      reopened.add(contender, { ...metrics, ratio: metrics.ns / freshNs });
-    }
+    const measured = await tryContender(contender, report, async (signal) => {
+      using folder = new TrialFolder(tmpdir());
+      const used = { build, signal, directory: join(folder.path, 'used') };
+      const fresh = { build, signal, directory: join(folder.path, 'fresh') };
+      const all = [await runInNewProcess(used, change)];
+      await runInNewProcess(fresh, { kind: 'change', changes: FEWEST_CHANGES });
+      for (let round = 0; round < sizes.rounds; round++) {
+        const metrics = await runInNewProcess(used, { kind: 'reopen' });
+        const { ns: freshNs } = await runInNewProcess(fresh, { kind: 'reopen' });
+        all.push({ ...metrics, ratio: metrics.ns / freshNs });
+      }
+      return all;
+    });
+    const [changed, ...reopenings] = measured ?? [];
+    onDisk.add(contender, changed);
+    for (const metrics of reopenings) reopened.add(contender, metrics);
     if (build === undefined || !wantsMemory) continue;
     // An earlier build may not support this option.
     const historyBytes = contender === TANGOLOG ? 0 : undefined;
-    inMemory.add(contender, await runInNewProcess({ build, historyBytes }, change));
+    const trial = (signal?: AbortSignal) =>
+      runInNewProcess({ build, historyBytes, signal }, change);
+    inMemory.add(contender, await tryContender(contender, report, trial));
   }
   onDisk.report(report, 'rssMiB', 'RSS', 'MiB', { place: 'disk' });
   if (wantsMemory) inMemory.report(report, 'rssMiB', 'RSS', 'MiB', { place: 'memory' });
@@ -127,13 +143,15 @@ async function measureLoad(
   const records = place === 'disk' ? sizes.recordsOnDisk : sizes.recordsInMemory;
   for (const contender of contenders) {
     if (place === 'memory' && contender.build === undefined) continue;
-    using folder = new TrialFolder(tmpdir());
-    const directory = place === 'disk' ? join(folder.path, 'store') : undefined;
     const timeoutMs = contender === TANGOLOG ? 0 : sizes.peerLoadMs;
     const task = { kind: 'load', records, first: sizes.firstRecords } as const;
-    const metrics = await runInNewProcess({ build: contender.build, directory }, task, timeoutMs);
+    const metrics = await tryContender(contender, report, async (signal) => {
+      using folder = new TrialFolder(tmpdir());
+      const directory = place === 'disk' ? join(folder.path, 'store') : undefined;
+      return await runInNewProcess({ build: contender.build, directory, signal }, task, timeoutMs);
+    });
     samples.add(contender, metrics);
-    if (metrics.succeeded === records) continue;
+    if (metrics === undefined || metrics.succeeded === records) continue;
     const cause = metrics.failed ? 'ERR_LOG_FULL' : 'the time limit';
     report.note(
       `${contender.name}, ${place}: ${cause} stopped loading at ${metrics.succeeded} records.`,
@@ -155,10 +173,13 @@ async function measureLoops(contenders: Contender[], sizes: Sizes, report: Repor
     const samples = new Samples();
     for (let round = 0; round < sizes.rounds; round++) {
       for (const contender of contenders) {
-        using folder = new TrialFolder(memoryFolder());
-        const directory = contender.build === undefined ? join(folder.path, 'store') : undefined;
-        const task = { kind: 'loop', loop, ms } as const;
-        samples.add(contender, await runInNewProcess({ build: contender.build, directory }, task));
+        const { build } = contender;
+        const metrics = await tryContender(contender, report, async (signal) => {
+          using folder = new TrialFolder(memoryFolder());
+          const directory = build === undefined ? join(folder.path, 'store') : undefined;
+          return await runInNewProcess({ build, directory, signal }, { kind: 'loop', loop, ms });
+        });
+        samples.add(contender, metrics);
       }
     }
     samples.report(report, 'rate', name, 'ops/s');

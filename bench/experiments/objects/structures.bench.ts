@@ -1,5 +1,5 @@
 /** Measures the rates and the memory that the optimizations in the objects' data structures are for. */
-import { attach, type MapOptions, open, type Tango } from '../../../index.ts';
+import { attach, open, type Tango } from '../../../index.ts';
 import type { Experiment } from '../../harness/experiment.ts';
 import { measureRate, rateResult } from '../../harness/measure.ts';
 import { addAll, addEach, collectGarbage } from './elements.ts';
@@ -52,9 +52,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   'scattered keys': async (tango, count) => {
     const groups = Math.ceil(count / 20);
-    const map = await tableOf(tango, count, {
-      indexes: { group: (_, key) => Number(key) % groups },
-    });
+    const map = await tableOf(tango, count, groups);
     // A large prime step keeps consecutive queries from reading neighbouring entries.
     return repeat(groups, (n) => [...map.keys({ index: 'group', equals: (7919 * n) % groups })]);
   },
@@ -104,11 +102,16 @@ function repeat(count: number, change: (n: number) => unknown): () => number {
   return () => Array.from({ length: count }, (_, n) => change(n)).length;
 }
 
-/** Opens a sorted map from a checkpoint that another client wrote. At the full size, it is a table. */
-async function tableOf(tango: Tango, count: number, options?: MapOptions<unknown, unknown>) {
+/**
+ * Opens a sorted map from a checkpoint that another client wrote. At the full size, it is a table. With
+ * `groups`, the field `group` has that many values, and an index.
+ */
+async function tableOf(tango: Tango, count: number, groups = 0) {
   await using writer = await attach(tango.handle);
   const map = await writer.sortedMap('m');
-  await fill(count, (n) => map.set(`${n}`, { text: 'x'.repeat(50) }));
+  await fill(count, (n) =>
+    map.set(`${n}`, { text: 'x'.repeat(50), ...(groups && { group: n % groups }) }),
+  );
   await writer.forget(await writer.checkpoint());
-  return await tango.sortedMap('m', options);
+  return await tango.sortedMap('m', groups ? { indexes: { group: 'group' } } : {});
 }

@@ -13,6 +13,7 @@ import {
   findContenders,
   type Metrics,
   runnerOf,
+  type Stoppable,
   type StoreOptions,
 } from '../objects/contenders.ts';
 import type { SizeTask } from '../objects/size-process.ts';
@@ -54,7 +55,7 @@ const parameters = {
 type Sizes = ParameterValues<typeof parameters>;
 
 /** Takes one measurement in a new process. `directory` is empty. */
-type Measure = (directory: string) => Promise<Metrics>;
+type Measure = (directory: string, signal?: AbortSignal) => Promise<Metrics>;
 
 /** Measurements of tangolog in one or more places, and of the peers that all of them are compared with. */
 interface Comparison {
@@ -136,13 +137,15 @@ function serving({ warmUpRequests: warmUp, loadMs: ms, repeats }: Sizes): Compar
 /** Returns the functions that measure tangolog in each place, and each installed peer on disk. */
 function besidePeers(
   places: readonly string[],
-  measure: (subject: Subject) => Promise<Metrics>,
+  measure: (subject: Stoppable<Subject>) => Promise<Metrics>,
   peers: readonly string[] = [SQLITE],
 ) {
   const inPlace = (place: string) => (directory: string) =>
     measure(place === 'memory' ? {} : { directory, processes: place === 'shared' });
-  const inPeer = (peer: string) => (directory: string) =>
-    measure({ directory, peer, peersFolder: peersFolder() });
+  const inPeer =
+    (peer: string): Measure =>
+    (directory, signal) =>
+      measure({ directory, peer, signal, peersFolder: peersFolder() });
   return {
     places: Object.fromEntries(places.map((place) => [place, inPlace(place)])),
     peers: Object.fromEntries(peers.filter(isPeerInstalled).map((peer) => [peer, inPeer(peer)])),
@@ -152,11 +155,15 @@ function besidePeers(
 /** The rates that are also compared with an earlier build. No store syncs. */
 function loops({ loadMs: ms, repeats }: Sizes, report: Report): Comparison[] {
   const [own, ...earlier] = findContenders(report).filter(({ build }) => build !== undefined);
-  const rate = (name: string, measure: (store: StoreOptions) => Promise<Metrics>): Comparison => {
+  const rate = (
+    name: string,
+    measure: (store: Stoppable<StoreOptions>) => Promise<Metrics>,
+  ): Comparison => {
     const peers: Record<string, Measure> = {};
     if (isPeerInstalled(SQLITE))
-      peers[SQLITE] = (directory) => measure({ sqliteFile: join(directory, 'database') });
-    for (const { name, build } of earlier) peers[name] = () => measure({ build });
+      peers[SQLITE] = (directory, signal) =>
+        measure({ sqliteFile: join(directory, 'database'), signal });
+    for (const { name, build } of earlier) peers[name] = (_, signal) => measure({ build, signal });
     const places = { memory: () => measure({ build: own.build }) };
     const results = [{ name, unit: 'ops/s', metric: 'rate' }];
     return { results, places, peers, repeats, parent: memoryFolder() };
@@ -201,14 +208,19 @@ async function compare(comparison: Comparison, sizes: Sizes, report: Report): Pr
   for (let repeat = 1; repeat <= repeats; repeat++) {
     for (const store of stores) {
       report.progress(`${results[0].name}: ${store}, repeat ${repeat}`);
-      using folder = new TrialFolder(parent);
-      samples[store].push(await (places[store] ?? peers[store])(folder.path));
+      const trial = async (signal?: AbortSignal): Promise<Metrics> => {
+        using folder = new TrialFolder(parent);
+        return await (places[store] ?? peers[store])(folder.path, signal);
+      };
+      const metrics = await (store in places ? trial() : report.tryPeer(store, trial));
+      if (metrics) samples[store].push(metrics);
     }
   }
   for (const { place, metric, ...row } of wanted) {
     const spreadIn = (store: string) => spreadOf(samples[store].map((sample) => sample[metric]));
     const { median: value, ...details } = spreadIn(place);
-    const medians = Object.keys(peers).map((peer) => [peer, spreadIn(peer).median]);
+    const measured = Object.keys(peers).filter((peer) => samples[peer].length > 0);
+    const medians = measured.map((peer) => [peer, spreadIn(peer).median]);
     const succeeded = samples[place].reduce((sum, sample) => sum + sample.succeeded, 0);
     const result = { ...row, value, peers: Object.fromEntries(medians) };
     report.add(repeats > 1 ? { ...result, details } : result, { succeeded, threads });

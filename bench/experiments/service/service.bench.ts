@@ -49,8 +49,9 @@ export const experiment: Experiment<typeof parameters> = {
       const [tangologRounds, sqliteRounds]: number[][][] = [[], []];
       for (let round = 0; round < rounds; round++) {
         tangologRounds.push(await measure(TANGOLOG_SERVICE, clients, visitors));
-        if (isPeerInstalled(PEER))
-          sqliteRounds.push(await measure(SQLITE_SERVICE, clients, visitors));
+        const trial = (signal: AbortSignal) => measure(SQLITE_SERVICE, clients, visitors, signal);
+        const rates = isPeerInstalled(PEER) && (await report.tryPeer(PEER, trial));
+        if (rates) sqliteRounds.push(rates);
       }
       for (const [phase, name] of PHASES.entries()) {
         const { median: value, ...details } = spreadOf(tangologRounds.map((rates) => rates[phase]));
@@ -68,9 +69,15 @@ export const experiment: Experiment<typeof parameters> = {
 };
 
 /** Resolves to the requests per second of each phase. */
-async function measure(program: string, clients: number, phases: readonly number[]) {
+async function measure(
+  program: string,
+  clients: number,
+  phases: readonly number[],
+  signal?: AbortSignal,
+) {
   using folder = new TrialFolder(tmpdir());
   const service = spawn(process.execPath, [program, folder.path], { stdio: ['ignore', 'pipe', 2] });
+  signal?.addEventListener('abort', () => service.kill('SIGKILL'));
   const exited = once(service, 'exit');
   const failed = exited.then(() =>
     Promise.reject(new Error(`the service exited: program=${program}`)),
