@@ -1,4 +1,5 @@
 /** Writes the results of several rounds into docs/reference/figures.md, and quotes them in README.md. */
+import { count } from '../../common/text/numbers.ts';
 import { type Spread, spreadOf } from '../harness/measure.ts';
 import { type FigureRow, type Round, rowsOf, sampleOf, sectionsOf, TABLE } from './page-plan.ts';
 
@@ -66,17 +67,20 @@ export function writeFigures(
   return sections.join('');
 }
 
-/** Returns a sentence for each trial of a peer that has failed. */
+/** Returns a sentence for each experiment and each peer whose trials have failed in it. */
 export function failuresOf(rounds: readonly Round[]): string[] {
-  return rounds.flatMap((round, i) =>
-    Object.entries(round).flatMap(([line, { peerFailures = [] }]) =>
-      peerFailures.map(({ peer, isRepeat }) => {
-        if (isRepeat) return 'The repeat failed too.';
-        const experiment = line.split(/[ ;]/)[0];
-        return `In round ${i + 1}, a trial of ${peer} in \`${experiment}\` failed, and was repeated.`;
-      }),
-    ),
-  );
+  const counts = new Map<string, number[]>();
+  for (const [line, { peerFailures = [] }] of rounds.flatMap((round) => Object.entries(round))) {
+    for (const { peer, isRepeat } of peerFailures) {
+      const subject = `In \`${line.split(/[ ;]/)[0]}\`, ${peer}`;
+      const both = counts.get(subject) ?? [0, 0];
+      both[Number(isRepeat)]++;
+      counts.set(subject, both);
+    }
+  }
+  return Array.from(counts, ([subject, [trials, repeats]]) => {
+    return `${subject} failed in ${count(trials, 'trial')} and in ${count(repeats, 'repeat')}.`;
+  });
 }
 
 /**
@@ -178,11 +182,11 @@ function cellsOf(row: FigureRow, rounds: readonly Round[]): string[] {
   return [row.label + marks, shownUnit, ...values, ...verdicts];
 }
 
-/** Formats a value with `count` significant digits. */
-export function digits(value: number, count = 3): string {
+/** Formats a value with `length` significant digits. */
+export function digits(value: number, length = 3): string {
   return value.toLocaleString('en-US', {
-    minimumSignificantDigits: count,
-    maximumSignificantDigits: count,
+    minimumSignificantDigits: length,
+    maximumSignificantDigits: length,
   });
 }
 

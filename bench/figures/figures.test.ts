@@ -247,9 +247,8 @@ figures('continues after a peer has failed twice, and reports that on the page',
     return writeFigures(ONE_SECTION, rounds, 'here');
   };
   const once = await pageAfter([1]);
-  const sentences =
-    'In round 1, a trial of p in `objects` failed, and was repeated. The repeat failed too.';
-  assert.match(once, `**Measured on:** here. ${sentences}\n`);
+  const sentence = 'In `objects`, p failed in 1 trial and in 1 repeat.';
+  assert.match(once, `**Measured on:** here. ${sentence}\n`);
   assert.match(once, '| **10.0** (10.0–10.0) | 3.00 (2.00–4.00) | win, 3.3 × |');
   assert.match(await pageAfter([1, 2, 3, 4]), '| 10.0 (10.0–10.0) | failed | – |');
   assert.match(await pageAfter([1], 'another').catch(String), /has no value for p/);

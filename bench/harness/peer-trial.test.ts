@@ -32,6 +32,14 @@ peerTrial('repeats a failed trial once, and reports each failure', async () => {
   assert.equal(await attempt(MS_MAX, fail, fail, succeed), [undefined, twice, 1]);
 });
 
+peerTrial("reports the trial's error rather than the error of its clean-up", async () => {
+  const failTwice = async (): Promise<number> => {
+    await using _ = { [Symbol.asyncDispose]: () => Promise.reject(new Error('not closed')) };
+    return await fail();
+  };
+  assert.equal(await attempt(MS_MAX, failTwice, succeed), [7, ['broken, false'], 0]);
+});
+
 peerTrial('aborts a trial that hangs, and repeats it with a new signal', async () => {
   let first: AbortSignal | undefined;
   const hang = (signal: AbortSignal): Promise<number> => {
@@ -46,18 +54,18 @@ peerTrial('an abort kills a process that ignores SIGTERM, and starts no further 
   const folder = temporaryDirectory();
   const [program, ready] = [join(folder, 'hang.cjs'), join(folder, 'ready')];
   writeFileSync(ready, '');
-  const source = `process.on('SIGTERM', () => {}); console.log('{}');
+  const source = `process.on('SIGTERM', () => {}); console.log('[]');
     require('node:fs').writeFileSync(${JSON.stringify(ready)}, 'x'); setTimeout(() => {}, ${MS_MAX})`;
   writeFileSync(program, source);
   const stop = new AbortController();
   const run = () => runnerOf(pathToFileURL(program))({ signal: stop.signal }, {});
-  const running = run().catch((error) => error.signal);
+  const running = run().catch((error) => error.message);
   const started = async () => {
     while (readFileSync(ready, 'utf8') === '') await setTimeout(5);
   };
   await within(MS_MAX, 'the start', started());
   stop.abort();
-  assert.is(await within(MS_MAX, 'the kill', running), 'SIGKILL');
+  assert.match(await within(MS_MAX, 'the kill', running), /^killed by SIGKILL/);
   assert.is(await run().catch((error) => error.name), 'AbortError');
 });
 

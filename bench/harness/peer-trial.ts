@@ -27,7 +27,10 @@ export async function runPeerTrial<T>(
       return await Promise.race([trial(stop.signal), timedOut]);
     } catch (error) {
       stop.abort();
-      onFailure({ peer, reason: (error as Error).message, isRepeat });
+      // If the clean-up has failed too, the trial's own error is nested.
+      let cause = error as Error & { suppressed?: Error };
+      while (cause.suppressed) cause = cause.suppressed;
+      onFailure({ peer, reason: cause.message, isRepeat });
     } finally {
       clearTimeout(timer);
     }

@@ -72,8 +72,8 @@ export type Stoppable<Store> = Store & { readonly signal?: AbortSignal | undefin
 
 /**
  * Returns a function that runs a task of `program` in a new process, and resolves to the last line of JSON
- * that the process printed. With `timeoutMs`, the process is killed after that time. It may also kill itself
- * earlier, and in both cases its last line counts.
+ * that the process printed. It kills the process after `timeoutMs` ms, unless `timeoutMs` is 0. A process
+ * that is about to kill itself prints only `{}`.
  */
 export function runnerOf<Task, Output = Metrics, Store = StoreOptions>(program: URL) {
   return async (stoppable: Stoppable<Store>, task: Task, timeoutMs = 0): Promise<Output> => {
@@ -87,7 +87,9 @@ export function runnerOf<Task, Output = Metrics, Store = StoreOptions>(program: 
     signal?.addEventListener('abort', kill);
     const { stdout } = await exited
       .catch((error: ExecFileException & { stdout: string }) => {
-        if (timeoutMs > 0 && error.signal === 'SIGKILL' && error.stdout !== '') return error;
+        const hasTimedOut = error.killed && !signal?.aborted && error.stdout !== '';
+        if (hasTimedOut || (error.signal === 'SIGKILL' && error.stdout === '{}\n')) return error;
+        if (error.signal) error.message = `killed by ${error.signal}. ${error.message}`;
         throw error;
       })
       .finally(() => signal?.removeEventListener('abort', kill));

@@ -1,6 +1,6 @@
 /** Measures loading, restarts, memory, reads and overwrites of a large map with two indexes, on disk. */
 import { execFile } from 'node:child_process';
-import { mkdirSync, readdirSync, statSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -60,7 +60,6 @@ const VARIANTS = {
 };
 type Variant = keyof typeof VARIANTS;
 const CACHE_BYTES = 8 * 2 ** 20;
-const KILL_MS_MAX = 600_000;
 
 export const experiment: Experiment<typeof parameters> = {
   name: 'large-maps',
@@ -184,11 +183,18 @@ async function reopen(store: PackageOptions, sizes: Sizes, wants: Wants): Promis
   else if (OF_RESTART.some(wants)) kinds.push('restart');
   if (OF_OVERWRITES.some(wants)) kinds.push('use');
   else if (OF_READS.some(wants)) kinds.push('read');
-  const results: Results = {};
+  const results = wants(OF_KILL) ? await killAndRestart(store, sizes) : {};
   for (const kind of kinds) Object.assign(results, await run(store, { ...sizes, kind }));
-  if (!wants(OF_KILL)) return results;
-  await run(store, { ...sizes, kind: 'kill' }, KILL_MS_MAX);
-  return { ...results, ...(await run(store, { ...sizes, kind: 'recover' })) };
+  return results;
+}
+
+/** Uses a copy of the loaded store, so that the other tasks neither affect this one nor are affected. */
+async function killAndRestart(store: PackageOptions, sizes: Sizes): Promise<Results> {
+  using folder = new TrialFolder(tmpdir());
+  cpSync(store.directory, folder.path, { recursive: true });
+  const copy = { ...store, directory: folder.path };
+  await run(copy, { ...sizes, kind: 'kill' });
+  return await run(copy, { ...sizes, kind: 'recover' });
 }
 
 /** Measures the CPU time of a whole process that imports the records from JSON lines. */
