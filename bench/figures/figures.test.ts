@@ -101,7 +101,7 @@ figures('the chart shows no win beside a tie, and no row in which a peer has fai
 figures('draws a win and a loss by the same factor as bars of the same length', () => {
   const svg = drawRatios([
     { label: 'a', peer: 'lmdb', ratio: 0.05, verdict: 'loss' },
-    { label: 'b < c & d', peer: 'lmdb', ratio: 20, verdict: 'win' },
+    { label: '`b` < c & d', peer: 'lmdb', ratio: 20, verdict: 'win' },
     { label: 'e', peer: 'SQLite', ratio: 400, verdict: 'win' },
   ]);
   const [squared, win, loss] = (svg.match(/<rect .*?>/g) ?? []).map((bar) => {

@@ -16,7 +16,8 @@ const ROW_HEIGHT = 26;
 
 /** Draws a bar from 1 to each ratio, from the best ratio to the worst. */
 export function drawRatios(ratios: readonly Ratio[]): string {
-  const rows = [...ratios].sort((a, b) => b.ratio - a.ratio);
+  const plain = ratios.map((row) => ({ ...row, label: row.label.replaceAll('`', '') }));
+  const rows = plain.sort((a, b) => b.ratio - a.ratio);
   const values = rows.map(({ ratio }) => ratio);
   const range = [Math.min(0.1, ...values), Math.max(10, ...values)];
   const x: Axis = {
