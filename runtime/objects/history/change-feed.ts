@@ -2,9 +2,9 @@
 
 import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
-import { decodeSummary } from '../base/checkpoint-index.ts';
+import { DIRECTORY_ID, decodeSummary } from '../base/checkpoint-index.ts';
 import { checkNotHidden, UPGRADES_NAME } from '../base/object-type.ts';
-import type { Directory, DirectoryEntry } from '../hosting/directory.ts';
+import { type Directory, type DirectoryEntry, kindOf } from '../hosting/directory.ts';
 import type { HostedObjects } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Judge } from '../playback/judge.ts';
@@ -128,6 +128,12 @@ export interface ChangesOptions {
    * @default false
    */
   readonly drops?: boolean | undefined;
+  /**
+   * Whether the feed reports {@link Tango.rename}, under the new name, as `{ renamedFrom: oldName }` without
+   * keys. A copy needs this, because the object has contents. See docs/guides/history.md#maintaining-a-copy.
+   * @default false
+   */
+  readonly renames?: boolean | undefined;
   /** Aborting this signal ends the feed with `ERR_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -141,7 +147,7 @@ export interface HistoryContext extends ThreadContext {
   readonly updateAt: (at: LogReference) => Update | undefined;
 }
 
-const KEYS = ['objects', 'from', 'to', 'drops', 'signal'];
+const KEYS = ['objects', 'from', 'to', 'drops', 'renames', 'signal'];
 
 /**
  * Creates a change feed. It validates the options immediately and reads lazily. Each iterator starts at
@@ -155,8 +161,9 @@ export function readChanges(
   checkKeys('changes', options, KEYS);
   const { client, openState } = context;
   context.syncStore();
-  const { from = client.tail(), to, objects, drops = false } = options;
+  const { from = client.tail(), to, objects, drops = false, renames = false } = options;
   if (typeof drops !== 'boolean') throw invalid('drops', drops, 'true or false');
+  if (typeof renames !== 'boolean') throw invalid('renames', renames, 'true or false');
   if (to !== undefined) checkPosition(to, 'to');
   if (objects !== undefined) checkNames(objects);
   const names = objects && [...objects];
@@ -166,7 +173,7 @@ export function readChanges(
   const bounds = { to, isDurableOnly: true, signal, checkOpen: () => openState.check() };
   return feedIterable(client, bounds, place.position, () => {
     const filter = names && new NameFilter(context.directory, names, place.position, createdAt);
-    return new ChangeSource(context, place, filter, drops);
+    return new ChangeSource(context, place, filter, { drops, renames });
   });
 }
 
@@ -186,7 +193,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   readonly #context: HistoryContext;
   readonly #from: ChangePlace;
   readonly #filter: NameFilter | undefined;
-  readonly #reportsDrops: boolean;
+  readonly #reports: Pick<ChangesOptions, 'drops' | 'renames'>;
   readonly #entries: CommittedEntries;
   #entry: EntryChanges;
   /** The index of the next record to deliver from `#entry`. */
@@ -196,10 +203,10 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     context: HistoryContext,
     from: ChangePlace,
     filter: NameFilter | undefined,
-    reportsDrops: boolean,
+    reports: Pick<ChangesOptions, 'drops' | 'renames'>,
   ) {
     this.#context = context;
-    this.#reportsDrops = reportsDrops;
+    this.#reports = reports;
     this.#from = from;
     this.#filter = filter;
     this.#entries = new CommittedEntries(context.client, from.position, filter && this);
@@ -262,7 +269,12 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
         // If the directory no longer knows an object that was dropped or renamed in the trimmed range, the
         // feed may have missed its changes.
         if (this.#context.directory.forgotten >= entries.position) throw error;
-        await run(entries.skipTrimmed(trimmed, this.#reportableObjects()));
+        const objects = this.#reportableObjects();
+        // An object's own stream does not show its renames.
+        for (const { id, name } of this.#reports.renames ? objects : [])
+          for (const { at } of this.#context.directory.formerNames.of(id))
+            if (entries.position <= at && at < trimmed) throw missedError(entries.position, name);
+        await run(entries.skipTrimmed(trimmed, objects));
       }
     }
   }
@@ -302,6 +314,8 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   #describe(update: Update, position: Position, index: number): ObjectChange[] {
     const { object, keys, bytes, start, end } = update;
     const { directory } = this.#context;
+    if (object === DIRECTORY_ID && this.#reports.renames)
+      return this.#describeRename(decodeValue(bytes, start, end), position, index);
     const name =
       directory.formerNames.nameAt(object, position, index) ?? directory.objectOf(object)?.name;
     // Skip internal changes: relocated values, and changes of the directory, which has no name.
@@ -310,7 +324,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     const type = this.#context.hosted.typeOf(object);
     if (type?.parts === undefined && this.#filter?.follows(object, position) === false) return [];
     if (isDrop(update))
-      return this.#reportsDrops ? [{ object: name, operation: { drop: true }, keys: [] }] : [];
+      return this.#reports.drops ? [{ object: name, operation: { drop: true }, keys: [] }] : [];
     const operation = decodeValue(bytes, start, end);
     if (type?.parts !== undefined) {
       const parts = type
@@ -320,6 +334,18 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     }
     const described = type?.describe === undefined ? operation : type.describe(operation);
     return [{ object: name, operation: described, keys: keys.map(decodeKey) }];
+  }
+
+  /** Reports an operation of the directory if it has renamed an object that the feed follows. */
+  #describeRename(operation: unknown, position: Position, index: number): ObjectChange[] {
+    if (kindOf(operation) !== 'rename') return [];
+    const { to } = operation as { readonly to: string };
+    const { formerNames, forgotten } = this.#context.directory;
+    const former = formerNames.endedBy(position, index);
+    // The entry may have been trimmed since it was read. A forgotten rename looks like a rejected rename.
+    if (former === undefined && forgotten >= position) throw missedError(position, to);
+    if (former === undefined || this.#filter?.follows(former.id, position) === false) return [];
+    return [{ object: to, operation: { renamedFrom: former.name }, keys: [] }];
   }
 
   /** Returns true for a late change of a dropped object. It had no effect, and the name may be reused. */
@@ -391,13 +417,7 @@ class CommittedEntries {
       const from = Math.max(this.#position, since);
       const stream = streamOf(id);
       if (from >= trimmed || (yield* isUnchanged(this.#client, stream, from, trimmed))) continue;
-      const text = 'the log was trimmed, and the feed may have missed changes';
-      const details = { position: this.#position, object: name };
-      throw new TangoError(
-        'ERR_TRIMMED',
-        `${text}: object=${name}; read the object, and start a new feed`,
-        details,
-      );
+      throw missedError(this.#position, name);
     }
     this.#position = Math.max(this.#position, trimmed);
     // Entries needed to decide commits may be trimmed too, so reload the checkpoints.
@@ -423,6 +443,12 @@ class CommittedEntries {
       return record.kind === RecordKind.COMMIT ? [{ index, updates: record.updates }] : [];
     });
   }
+}
+
+function missedError(position: Position, object: string): TangoError {
+  const text = `the log was trimmed, and the feed may have missed changes: object=${object}`;
+  const remedy = 'read the object, and start a new feed';
+  return new TangoError('ERR_TRIMMED', `${text}; ${remedy}`, { position, object });
 }
 
 function checkNames(objects: unknown): void {

@@ -307,7 +307,7 @@ export class Directory extends ReplicatedObject<Operation> {
 }
 
 /** Classifies a stored operation, which may be any value. */
-function kindOf(operation: unknown): 'create' | 'drop' | 'rename' {
+export function kindOf(operation: unknown): 'create' | 'drop' | 'rename' {
   if (typeof operation !== 'object' || operation === null) return 'create';
   if ('drop' in operation) return 'drop';
   return 'rename' in operation ? 'rename' : 'create';
@@ -329,6 +329,7 @@ interface FormerName {
 class FormerNames {
   readonly #inLogOrder = new Queue<FormerName>();
   readonly #byObject = new Map<ObjectId, FormerName[]>();
+  readonly #byRecord = new Map<string, FormerName>();
 
   constructor(names: Iterable<FormerName> = []) {
     for (const name of names) this.add(name);
@@ -353,7 +354,13 @@ class FormerNames {
     return undefined;
   }
 
+  /** Returns the name that a record of the log has ended, or undefined if it has renamed no object. */
+  endedBy(position: Position, index: number): FormerName | undefined {
+    return this.#byRecord.get(`${position} ${index}`);
+  }
+
   add(former: FormerName): void {
+    this.#byRecord.set(`${former.at} ${former.index}`, former);
     this.#inLogOrder.add(former);
     const names = this.#byObject.get(former.id);
     if (names === undefined) this.#byObject.set(former.id, [former]);
@@ -366,6 +373,7 @@ class FormerNames {
     let forgotten = -1;
     for (let first = queue.first; first !== undefined && first.at < trimmed; first = queue.first) {
       queue.take();
+      this.#byRecord.delete(`${first.at} ${first.index}`);
       const names = this.#byObject.get(first.id) ?? [];
       names.shift();
       if (names.length === 0) this.#byObject.delete(first.id);
