@@ -287,7 +287,7 @@ test('rejects invalid options, and says why', async () => {
     [{ index, after: { ...after, other: 1 } }, /after accepts only value, key/],
     [{ index, after: { value: 1, key: {} } }, /key must be null, a boolean/],
   ];
-  for (const wrong of [null, 'a', [1, 1], { key: 1 }, { value: 1 }])
+  for (const wrong of [0, '', 'a', [1, 1], { key: 1 }, { value: 1 }])
     mistakes.push([{ index, after: wrong }, /after must be \{ value, key \}/]);
   for (const kind of MAP_KINDS) {
     const map = await openMap(tango, kind);
@@ -303,6 +303,32 @@ test('rejects invalid options, and says why', async () => {
       throws(() => Reflect.apply(map.clearSync, map, [options]), INVALID);
     }
     equal(map.size, 1);
+  }
+});
+
+test('after: null selects the first page', async () => {
+  const tango = await logs.open();
+  for (const kind of MAP_KINDS) {
+    const map = await openMap(tango, kind);
+    for (const key of [1, 2, 3]) await map.set(key, 7);
+    const queries: object[] = [
+      { index: 'value', limit: 2 },
+      { index: 'value', equals: 7 },
+    ];
+    if (kind === 'sorted map') queries.push({ gt: 1 }, {});
+    queries.push({ index: 'value', equals: 7, reverse: true });
+    for (const query of queries) {
+      const results = [query, { ...query, after: null }].map((options) => {
+        const call = (method: () => never) => Reflect.apply(method, map, [options]);
+        return [
+          [...call(map.range as never)],
+          call(map.count as never),
+          [...call(map.keys as never)],
+        ];
+      });
+      deepEqual(results[1], results[0]);
+    }
+    deepEqual([...map.keys(JSON.parse('{"index":"value","equals":{},"after":null}'))], []);
   }
 });
 

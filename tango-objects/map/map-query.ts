@@ -30,10 +30,10 @@ const QUERY_OPTIONS = [...RANGE_OPTIONS, 'equals', 'after'];
 export function checkQuery(what: string, options: QueryOptions = FULL_RANGE): Query {
   let query: Query = checkRange(what, options, QUERY_OPTIONS);
   if (has(options, 'equals')) query = withEquals(query, options.equals);
-  const { after } = options;
+  const after = options.after ?? undefined;
   if (after === undefined || !has(options, 'after')) return query;
   if (query.index === undefined) throw invalid('after', after, 'used with index; for keys, use gt');
-  if (after?.value === undefined || after.key === undefined)
+  if (after.value === undefined || after.key === undefined)
     throw invalid('after', after, '{ value, key }, with the index value and the key of a row');
   checkKeys('after', after, ['value', 'key']);
   const row = { value: normalizeIndexValue(after.value), key: normalizeKey(after.key) };
@@ -45,7 +45,7 @@ export function selectsValue(options: unknown): options is IndexValueOptions {
   if (typeof options !== 'object' || options === null || !has(options, 'equals')) return false;
   checkKeys('keys', options, QUERY_OPTIONS);
   const { gte, gt, lte, lt, prefix, reverse, offset, limit, after } = options as QueryOptions;
-  return [gte, gt, lte, lt, prefix, reverse, offset, limit, after].every(
+  return [gte, gt, lte, lt, prefix, reverse, offset, limit, after ?? undefined].every(
     (one) => one === undefined,
   );
 }
