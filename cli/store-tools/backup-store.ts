@@ -26,7 +26,8 @@ export async function backUpStore(
 ): Promise<StoreContents> {
   using store = new ReadOnlyStore(directory, { onRead: reportReads(report) });
   const ownership = ownershipOfCopy(join(directory, STORE_NAME));
-  const { source } = await writeNewStore(to, async (file) => store.copyTo(file), ownership);
+  const copy = async (file: OpenFile) => store.copyTo(file);
+  const { source } = await writeNewStore(to, copy, ownership, directory);
   // In an open store, an incomplete last batch is a write in progress.
   return (await store.mayHaveChanged()) ? { ...source, cutBytes: 0 } : source;
 }
@@ -47,10 +48,11 @@ export async function writeNewStore<T>(
   to: string,
   write: (file: OpenFile) => Promise<T>,
   ownership?: Ownership,
+  sourceDirectory?: string,
 ): Promise<T> {
   // Check BEFORE locking, which writes to the directory: the arguments may be swapped or equal.
   checkHasNoStore(resolve(to));
-  return await inNewDirectory(to, async ({ folder }) => {
+  return await inNewDirectory(to, sourceDirectory, async ({ folder }) => {
     const file = folder.create(NEW_NAME, ownership);
     try {
       const result = await write(file);

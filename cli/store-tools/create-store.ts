@@ -1,11 +1,12 @@
 /** Creates the store of an import atomically: it is built in a subfolder, and then moved into place. */
 import { rmdirSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
-import { DiskFolder, makeFolder, removeFolder } from '../../runtime/store/files/disk-folder.ts';
+import { DiskFolder, makeFolder } from '../../runtime/store/files/disk-folder.ts';
 import { isFull, STORE_NAME } from '../../runtime/store/files/file-system.ts';
 import { lockDirectory, noSpaceError } from '../../runtime/store/locks/directory-lock.ts';
 import { directoryError, hasStore } from '../../runtime/store/locks/store-directory.ts';
+import { clearLeftovers } from '../../runtime/store/unfinished-folders.ts';
 
 /** The subfolder in which the store is built. If an import is killed, the next import removes the folder. */
 const UNFINISHED = 'import.unfinished';
@@ -25,23 +26,21 @@ export async function createStore<T>(
   const outermostCreated = makeDirectory(path);
   try {
     const lock = await lockDirectory(path, 'import');
-    const unfinished = join(path, UNFINISHED);
     try {
       // Check again under the lock: another import may have finished first.
       checkEmpty(path);
-      removeFolder(unfinished);
+      const unfinished = await clearLeftovers(path, UNFINISHED);
       const result = await build(unfinished);
       const folder = new DiskFolder(path);
       try {
-        folder.rename(join(UNFINISHED, STORE_NAME), STORE_NAME);
+        folder.rename(join(basename(unfinished), STORE_NAME), STORE_NAME);
         folder.sync();
       } catch (error) {
         throw directoryError(path, error);
       }
       return result;
     } finally {
-      removeFolder(unfinished);
-      await lock.release();
+      await clearLeftovers(path, UNFINISHED).finally(() => lock.release());
     }
   } catch (error) {
     removeDirectory(path, outermostCreated);

@@ -16,6 +16,7 @@ import {
   PRIVATE_MODE,
 } from '../../runtime/store/files/file-ownership.ts';
 import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
+import { isOpenStoreFile } from '../../runtime/store/read-only-store.ts';
 import { isWithin, realPathOf } from './folder-paths.ts';
 
 type Write = (piece: string | Uint8Array) => Promise<void>;
@@ -47,10 +48,15 @@ export function exportTarget(directory: string, file?: string, isZipped = false)
   const isSpecial =
     isDevice || path.startsWith('/dev/fd/') || (existsSync(path) && !statSync(path).isFile());
   const toPath = isSpecial ? toFile : replaceAtomically;
-  const ownership = isSpecial ? undefined : ownershipOfExport(path, join(directory, STORE_NAME));
+  const log = join(directory, STORE_NAME);
+  const ownership = isSpecial ? undefined : ownershipOfExport(path, log);
   const isGzip = isZipped || /\.gz$/i.test(path);
-  return (produce) =>
-    toPath(path, file, (write) => (isGzip ? withGzip(write, produce) : produce(write)), ownership);
+  return async (produce) => {
+    if (!isSpecial && (path === realPathOf(log) || (await isOpenStoreFile(path))))
+      throw new UsageError(`the file belongs to a store that is in use: file=${file}`);
+    const encode = (write: Write) => (isGzip ? withGzip(write, produce) : produce(write));
+    return toPath(path, file, encode, ownership);
+  };
 }
 
 /** A file that is replaced passes on its ownership. A new file is no more readable than the store's file. */

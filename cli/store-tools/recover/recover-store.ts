@@ -43,7 +43,7 @@ export async function recoverStore(
       status !== 'complete' || !isHidden({ name, type });
     return { ...salvaged, objects: salvaged.objects?.filter(isListed) ?? objects };
   };
-  return await writeNewStore(to, write, ownershipOfCopy(join(directory, STORE_NAME)));
+  return await writeNewStore(to, write, ownershipOfCopy(join(directory, STORE_NAME)), directory);
 }
 
 /** Calls salvage() for the store in `directory`. */

@@ -309,10 +309,6 @@ export function makeFolder(path: string): string | undefined {
   return outermost ?? path;
 }
 
-export function removeFolder(path: string): void {
-  retryWhileBusy(() => fs.rmSync(path, { recursive: true, force: true }));
-}
-
 /** Returns true if the store's path still refers to this open file. */
 export type FileCheck = (file: OpenFile) => boolean;
 

@@ -46,7 +46,7 @@ import { type OpenFile, openFile } from './open-file.ts';
 import { StoreLock, sleepOneMs } from './store-lock.ts';
 import { isLocked, tryLock, unlock, unlockAndClose } from './system-lock.ts';
 
-const LOCK_NAME = 'lock';
+export const LOCK_NAME = 'lock';
 /** The number of attempts in withRetries(). */
 const TRIES_MAX = 10;
 /** How many times to read a locked file, 1 ms apart, while waiting for its new holder to identify itself. */

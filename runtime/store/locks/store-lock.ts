@@ -8,6 +8,7 @@
  *                         deleted without the store
  *   the writers' byte     the byte after that. Every process that has written its joining batch has a shared
  *                         lock on it (processes/store-member.ts). macOS has no such lock
+ *   the readers' byte     ../unfinished-folders.ts
  *   the roster            process-roster.ts
  *   the users of pages    page-users.ts
  */
