@@ -122,7 +122,7 @@ tangoError('is restored from a structured clone whatever its texts contain', () 
 
 /** Returns a clone of an error of version 0.3.0, whose stack begins with `header`. */
 function earlierClone(header: string, message: string): Error {
-  const stack = `TangoError [ERR_TIMEOUT] ${header}${message && ': '}${message}\n    at a (a.js:1:1)`;
+  const stack = `TangoError [ERR_TIMEOUT]${header && ' '}${header}${message && ': '}${message}\n    at a (a.js:1:1)`;
   return structuredClone(Object.assign(new Error(message), { stack }));
 }
 
@@ -135,6 +135,8 @@ tangoError('is restored from a structured clone of version 0.3.0', () => {
     assert.equal(TangoError.from(structuredClone(arrived)).toJSON(), expected);
     const unknown = withUnknownOutcome(arrived);
     assert.equal(TangoError.from(structuredClone(unknown)).toJSON(), unknown.toJSON());
+    const { code, outcome } = TangoError.from(earlierClone('', message.slice(0, 4)));
+    assert.equal([code, outcome], ['ERR_TIMEOUT', 'not-applied']);
   }
 });
 
