@@ -12,7 +12,6 @@ import { interruptible } from '../../common/interrupts.ts';
 import { describeMachine, readMachine } from '../../common/text/machine.ts';
 import { Progress } from '../../common/text/progress.ts';
 import { textTable } from '../../common/text/table.ts';
-import { isOpenStoreFile } from '../../runtime/store/read-only-store.ts';
 import type { ExperimentRun } from '../harness/experiment.ts';
 import { listParameters, resultTable } from '../harness/result-table.ts';
 import { commitOfSource } from '../harness/source-commit.ts';
@@ -102,7 +101,6 @@ export async function benchCommand(
  * behind.
  */
 async function checkWritable(path: string): Promise<boolean> {
-  if (await isOpenStoreFile(path)) throw new Error('the file belongs to a store that is in use');
   const isNew = !existsSync(path);
   const opened = await open(path, 'a');
   const isFile = (await opened.stat()).isFile();

@@ -16,7 +16,6 @@ import {
   PRIVATE_MODE,
 } from '../../runtime/store/files/file-ownership.ts';
 import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
-import { isOpenStoreFile } from '../../runtime/store/read-only-store.ts';
 import { isWithin, realPathOf } from './folder-paths.ts';
 
 type Write = (piece: string | Uint8Array) => Promise<void>;
@@ -48,15 +47,10 @@ export function exportTarget(directory: string, file?: string, isZipped = false)
   const isSpecial =
     isDevice || path.startsWith('/dev/fd/') || (existsSync(path) && !statSync(path).isFile());
   const toPath = isSpecial ? toFile : replaceAtomically;
-  const log = join(directory, STORE_NAME);
-  const ownership = isSpecial ? undefined : ownershipOfExport(path, log);
+  const ownership = isSpecial ? undefined : ownershipOfExport(path, join(directory, STORE_NAME));
   const isGzip = isZipped || /\.gz$/i.test(path);
-  return async (produce) => {
-    if (!isSpecial && (path === realPathOf(log) || (await isOpenStoreFile(path))))
-      throw new UsageError(`the file belongs to a store that is in use: file=${file}`);
-    const encode = (write: Write) => (isGzip ? withGzip(write, produce) : produce(write));
-    return toPath(path, file, encode, ownership);
-  };
+  return (produce) =>
+    toPath(path, file, (write) => (isGzip ? withGzip(write, produce) : produce(write)), ownership);
 }
 
 /** A file that is replaced passes on its ownership. A new file is no more readable than the store's file. */

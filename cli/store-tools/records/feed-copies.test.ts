@@ -66,8 +66,10 @@ async function step(tango: Tango, model: Map<string, Entries>, random: Random): 
 for (const seed of seedsOf(amount('SEEDS', { short: 2, long: 40 }))) {
   test(`each copy equals its model. To repeat: SEED=${seed} node ${process.argv[1]}`, async () => {
     const random = new Random(seed);
-    const tango = await logs.openWithThreads({ directory: logs.directory, processes: true });
-    const reader = await logs.attach(tango);
+    const options = { directory: logs.directory, processes: true };
+    const tango = await logs.openWithThreads(options);
+    // A second open() acts as another process, which has its own trim mark.
+    const reader = await (seed % 2 ? logs.attach(tango) : logs.openWithThreads(options));
     const model = new Map<string, Entries>();
     const copies = NAMES.map((): Entries => new Map());
     const followers = Promise.all(NAMES.map((name, i) => recipeOn(reader)(name, copies[i])));
@@ -83,5 +85,13 @@ for (const seed of seedsOf(amount('SEEDS', { short: 2, long: 40 }))) {
     await within(20_000, 'the end of the recipe', followers);
   });
 }
+
+test('the recipe loads a read-only log once, and finishes', async () => {
+  const { directory } = logs;
+  await (await (await logs.openWithThreads({ directory })).map('a')).set('key', 1);
+  const [reader, copy] = [await logs.openWithThreads({ directory, readOnly: true }), new Map()];
+  await within(20_000, 'the end of the recipe', recipeOn(reader)('a', copy));
+  deepEqual([...copy], [['key', 1]]);
+});
 
 test.run();

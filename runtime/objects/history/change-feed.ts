@@ -2,9 +2,9 @@
 
 import { TangoError } from '../../../common/tango-error.ts';
 import type { StreamSet } from '../../../shared-memory/grant-ring.ts';
-import { DIRECTORY_ID, decodeSummary } from '../base/checkpoint-index.ts';
+import { DIRECTORY_ID, decodeSummary, FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
 import { checkNotHidden, UPGRADES_NAME } from '../base/object-type.ts';
-import { type Directory, type DirectoryEntry, kindOf } from '../hosting/directory.ts';
+import type { Directory, DirectoryEntry } from '../hosting/directory.ts';
 import type { HostedObjects } from '../hosting/hosted-objects.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Judge } from '../playback/judge.ts';
@@ -314,11 +314,14 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
   #describe(update: Update, position: Position, index: number): ObjectChange[] {
     const { object, keys, bytes, start, end } = update;
     const { directory } = this.#context;
-    if (object === DIRECTORY_ID && this.#reports.renames)
-      return this.#describeRename(decodeValue(bytes, start, end), position, index);
+    if (object === DIRECTORY_ID)
+      return this.#describeDirectory(decodeValue(bytes, start, end), position, index);
     const name =
       directory.formerNames.nameAt(object, position, index) ?? directory.objectOf(object)?.name;
-    // Skip internal changes: relocated values, and changes of the directory, which has no name.
+    // The directory can forget an object whose entries this process still reads (protocol.md#names).
+    if (name === undefined && object >= FIRST_OBJECT_ID && directory.forgotten >= position)
+      if (this.#filter?.mayFollow(object) !== false) throw missedError(position);
+    // Skip internal changes, such as relocated values.
     if (isRelocation(update) || name === undefined || name === UPGRADES_NAME) return [];
     if (this.#isAfterDrop(object, position, index)) return [];
     const type = this.#context.hosted.typeOf(object);
@@ -336,15 +339,15 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
     return [{ object: name, operation: described, keys: keys.map(decodeKey) }];
   }
 
-  /** Reports an operation of the directory if it has renamed an object that the feed follows. */
-  #describeRename(operation: unknown, position: Position, index: number): ObjectChange[] {
-    if (kindOf(operation) !== 'rename') return [];
-    const { to } = operation as { readonly to: string };
+  /** Reports the rename of a followed object. Throws ERR_TRIMMED if the directory has forgotten too much. */
+  #describeDirectory(operation: unknown, position: Position, index: number): ObjectChange[] {
+    const { drop, rename: from = drop, to } = operation as Partial<Record<string, string>>;
     const { formerNames, forgotten } = this.#context.directory;
-    const former = formerNames.endedBy(position, index);
-    // The entry may have been trimmed since it was read. A forgotten rename looks like a rejected rename.
-    if (former === undefined && forgotten >= position) throw missedError(position, to);
-    if (former === undefined || this.#filter?.follows(former.id, position) === false) return [];
+    const isReported = this.#reports.renames && to !== undefined;
+    const isNeeded = isReported || (from !== undefined && this.#filter?.names.has(from));
+    if (isNeeded && forgotten >= position) throw missedError(position, from);
+    const former = isReported && formerNames.endedBy(position, index);
+    if (!former || this.#filter?.follows(former.id, position) === false) return [];
     return [{ object: to, operation: { renamedFrom: former.name }, keys: [] }];
   }
 
@@ -445,10 +448,11 @@ class CommittedEntries {
   }
 }
 
-function missedError(position: Position, object: string): TangoError {
-  const text = `the log was trimmed, and the feed may have missed changes: object=${object}`;
-  const remedy = 'read the object, and start a new feed';
-  return new TangoError('ERR_TRIMMED', `${text}; ${remedy}`, { position, object });
+function missedError(position: Position, object?: string): TangoError {
+  const what = object === undefined ? `position=${position}` : `object=${object}`;
+  const text = `the log was trimmed, and the feed may have missed changes: ${what}`;
+  const details = { position, ...(object !== undefined && { object }) };
+  return new TangoError('ERR_TRIMMED', `${text}; read the object, and start a new feed`, details);
 }
 
 function checkNames(objects: unknown): void {

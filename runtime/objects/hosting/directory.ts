@@ -160,7 +160,7 @@ export class Directory extends ReplicatedObject<Operation> {
   /**
    * Drops an object and returns whether it existed. Must be called inside a transaction. The drop conflicts
    * with every transaction that has read the object.
-   * @param trimmed The current trim mark.
+   * @param trimmed See LogMemory.retainedFrom().
    */
   drop(name: string, trimmed: Position): boolean {
     const entry = this.find(name);
@@ -176,7 +176,7 @@ export class Directory extends ReplicatedObject<Operation> {
 
   /**
    * Renames an object. Must be called outside a transaction. Rejects with ERR_NO_OBJECT or ERR_OBJECT_EXISTS.
-   * @param trimmed The current trim mark.
+   * @param trimmed See LogMemory.retainedFrom().
    */
   async rename(
     from: string,
@@ -307,7 +307,7 @@ export class Directory extends ReplicatedObject<Operation> {
 }
 
 /** Classifies a stored operation, which may be any value. */
-export function kindOf(operation: unknown): 'create' | 'drop' | 'rename' {
+function kindOf(operation: unknown): 'create' | 'drop' | 'rename' {
   if (typeof operation !== 'object' || operation === null) return 'create';
   if ('drop' in operation) return 'drop';
   return 'rename' in operation ? 'rename' : 'create';

@@ -1,10 +1,10 @@
-/** Tests the option `renames` of a change feed (protocol.md#names). */
+/** Tests how a change feed reports renames, and how it handles forgotten names (protocol.md#names). */
 import { deepEqual, equal, throws } from 'node:assert/strict';
 import type { ChangesOptions } from '../../../runtime/objects/history/change-feed.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
-import { OpenedLogs } from '../support/opened-logs.ts';
+import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const TIMEOUT_MS = 20_000;
 const logs = new OpenedLogs({ logBytes: 4 << 20, compaction: false });
@@ -101,6 +101,58 @@ test('fails if the directory has forgotten a rename in the entry that it is deli
   await tango.rename('c', 'e');
   const error = await within(TIMEOUT_MS, 'the failure', feed.next()).catch((error) => error);
   deepEqual([error.code, error.position], ['ERR_TRIMMED', position]);
+});
+
+/** Makes the directory forget all earlier drops and renames, as a process with a higher trim mark would. */
+async function forgetNames(tango: Tango): Promise<void> {
+  await tango.map('unrelated');
+  const trimmed = await tango.sync();
+  await tango.transact(() => viewsOf(tango).directory.drop('unrelated', trimmed));
+}
+
+test('fails at the first change of a forgotten object that it follows', async () => {
+  for (const objects of [['name'], undefined]) {
+    const tango = await logs.open();
+    const counter = await tango.counter('name');
+    const feed = tango.changes({ objects })[Symbol.asyncIterator]();
+    await counter.add(1);
+    await within(TIMEOUT_MS, 'the first change', feed.next());
+    const position = await tango.sync();
+    await counter.add(2);
+    await tango.drop('name');
+    await forgetNames(tango);
+    await (await tango.counter('name')).add(3);
+    const error = await within(TIMEOUT_MS, 'the failure', feed.next()).catch((error) => error);
+    deepEqual([error.code, error.position], ['ERR_TRIMMED', position]);
+  }
+});
+
+test('fails if a forgotten drop or rename has ended one of its names, and only then', async () => {
+  for (const isDropped of [true, false]) {
+    const tango = await logs.open();
+    const from = await tango.sync();
+    for (const name of ['name', 'quiet']) await (await tango.counter(name)).add(1);
+    await (isDropped ? tango.drop('name') : tango.rename('name', 'other'));
+    await forgetNames(tango);
+    equal(await codeOf(updatesOf(tango, { from, objects: ['name'] })), 'ERR_TRIMMED');
+    deepEqual(await updatesOf(tango, { from, objects: ['quiet'] }), ['quiet 1']);
+  }
+});
+
+test("a feed that pins a shared store retains its names beside another process's trim", async () => {
+  const options = { directory: logs.directory, processes: true, compaction: undefined };
+  const reader = await logs.openWithThreads({ ...options, historyBytes: Infinity });
+  const writer = await logs.openWithThreads(options);
+  const from = await reader.sync();
+  const feed = reader.changes({ from });
+  for (const name of ['name', 'a', 'b']) await (await writer.counter(name)).add(1);
+  await writer.drop('name');
+  await trim(writer);
+  await writer.drop('a');
+  await writer.rename('b', 'c');
+  const updates = await updatesOf(reader, { from, objects: ['name'], drops: true });
+  deepEqual(updates, ['name 1', 'name {"drop":true}']);
+  await feed.return();
 });
 
 test.run();
