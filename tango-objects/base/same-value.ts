@@ -4,6 +4,7 @@ import { classOf } from '../../runtime/objects/values/value-class.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
 import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';
+import { isObject } from './stored-value.ts';
 
 /** Compares two values like util.isDeepStrictEqual, except that 0 equals -0 at the top level. */
 export function isDeepEqual(actual: unknown, expected: unknown): boolean {
@@ -143,8 +144,4 @@ type Entries = ReadonlyMap<unknown, unknown>;
 
 function entriesOf(set: object): Entries {
   return new Map(Array.from(set as Set<unknown>, (member) => [member, undefined]));
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null;
 }

@@ -17,7 +17,7 @@ import { abortedError } from '../../../common/arguments.ts';
 import { systemMs } from '../../../common/dates.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { assert } from '../../../shared-memory/assert.ts';
-import { monotonicMs, performance, setTimeout } from '../../../shared-memory/real-time.ts';
+import { monotonicMs, performance } from '../../../shared-memory/real-time.ts';
 import { ThreadState } from '../../../shared-memory/thread-table-layout.ts';
 import { DEFAULT_TIMES } from '../../log/client-options.ts';
 import { isDiskFullError } from '../../log/disk-error.ts';
@@ -31,7 +31,7 @@ import { freePageNumber } from '../locks/page-users.ts';
 import { FROZEN_MS, ProcessFile, readProcesses, SYSTEM_CLOCKS } from '../locks/process-files.ts';
 import { NO_JOINING, TESTED_NUMBERS_MAX } from '../locks/process-roster.ts';
 import { directoryError, type StoreDirectory, waitForDirectory } from '../locks/store-directory.ts';
-import type { StoreLock } from '../locks/store-lock.ts';
+import { type StoreLock, sleepOneMs } from '../locks/store-lock.ts';
 import { checkNotMoved } from '../moved-store.ts';
 import { blockedError } from './file-lock.ts';
 import { canMapPages, createPage, type MappedPage, openPage } from './page-mapping.ts';
@@ -390,13 +390,9 @@ async function retryFor(
   attempt: () => boolean,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  for (const endMs = performance.now() + ms; !attempt(); await sleep(0)) {
+  for (const endMs = performance.now() + ms; !attempt(); await sleepOneMs()) {
     if (signal?.aborted) throw abortedError(signal);
     if (performance.now() >= endMs) return false;
   }
   return true;
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
