@@ -122,7 +122,8 @@ tangoError('is restored from a structured clone whatever its texts contain', () 
 
 /** Returns a clone of an error of version 0.3.0, whose stack begins with `header`. */
 function earlierClone(header: string, message: string): Error {
-  const stack = `TangoError [ERR_TIMEOUT]${header && ' '}${header}${message && ': '}${message}\n    at a (a.js:1:1)`;
+  const first = `TangoError [ERR_TIMEOUT]${header && ' '}${header}${message && ': '}${message}`;
+  const stack = `${first}\n    at a (a.js:1:1)`;
   return structuredClone(Object.assign(new Error(message), { stack }));
 }
 

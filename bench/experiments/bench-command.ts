@@ -12,6 +12,7 @@ import { interruptible } from '../../common/interrupts.ts';
 import { describeMachine, readMachine } from '../../common/text/machine.ts';
 import { Progress } from '../../common/text/progress.ts';
 import { textTable } from '../../common/text/table.ts';
+import { isStoreFile } from '../../runtime/store/read-only-store.ts';
 import type { ExperimentRun } from '../harness/experiment.ts';
 import { listParameters, resultTable } from '../harness/result-table.ts';
 import { commitOfSource } from '../harness/source-commit.ts';
@@ -106,6 +107,7 @@ async function checkWritable(path: string): Promise<boolean> {
   const isFile = (await opened.stat()).isFile();
   await opened.close();
   if (isNew) await rm(path);
+  else if (isFile && isStoreFile(path)) throw new Error('the file holds a store');
   return isFile;
 }
 

@@ -1,10 +1,11 @@
 /** Creates the store of an import atomically: it is built in a subfolder, and then moved into place. */
-import { rmdirSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { readdirSync, rmdirSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { TangoError } from '../../common/tango-error.ts';
 import { DiskFolder, makeFolder } from '../../runtime/store/files/disk-folder.ts';
-import { isFull, STORE_NAME } from '../../runtime/store/files/file-system.ts';
-import { lockDirectory, noSpaceError } from '../../runtime/store/locks/directory-lock.ts';
+import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
+import { lockDirectory } from '../../runtime/store/locks/directory-lock.ts';
 import { directoryError, hasStore } from '../../runtime/store/locks/store-directory.ts';
 import { clearLeftovers } from '../../runtime/store/unfinished-folders.ts';
 
@@ -14,22 +15,27 @@ export const RECORDS_HINT =
   'to load your own CSV or JSON into a map, use --map NAME --key FIELD (the key is optional)';
 
 /**
- * Calls `build`, which must leave a closed store in `folder`. If anything fails, no store is left behind.
+ * Calls `build`, which reads `file` and leaves a closed store in `folder`. A failure leaves no new store.
  * Rejects like `build`, with ERR_INVALID_ARGUMENT if `directory` has a store, or with ERR_LOCKED.
  */
 export async function createStore<T>(
   directory: string,
+  file: string | undefined,
   build: (folder: string) => Promise<T>,
 ): Promise<T> {
   const path = resolve(directory);
   checkEmpty(path);
   const outermostCreated = makeDirectory(path);
   try {
+    // A pipe may bring the export of a leftover, so only a successful import may remove that leftover.
+    const isPiped = !statSync(file ?? '', { throwIfNoEntry: false })?.isFile();
+    const isTaken = isPiped && readdirSync(path).some((name) => name.startsWith(UNFINISHED));
+    const own = isTaken ? `${UNFINISHED}.${randomUUID()}` : UNFINISHED;
     const lock = await lockDirectory(path, 'import');
     try {
       // Check again under the lock: another import may have finished first.
       checkEmpty(path);
-      const unfinished = await clearLeftovers(path, UNFINISHED);
+      const unfinished = await clearLeftovers(path, own);
       const result = await build(unfinished);
       const folder = new DiskFolder(path);
       try {
@@ -40,7 +46,7 @@ export async function createStore<T>(
       }
       return result;
     } finally {
-      await clearLeftovers(path, UNFINISHED).finally(() => lock.release());
+      await clearLeftovers(path, hasStore(path) ? UNFINISHED : own).finally(() => lock.release());
     }
   } catch (error) {
     removeDirectory(path, outermostCreated);
@@ -59,9 +65,7 @@ function makeDirectory(path: string): string | undefined {
   try {
     return makeFolder(path);
   } catch (cause) {
-    if (isFull(cause as Error)) throw noSpaceError(path, cause);
-    const text = `the directory cannot be created: directory=${path}: ${(cause as Error).message}`;
-    throw new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
+    throw directoryError(path, cause);
   }
 }
 

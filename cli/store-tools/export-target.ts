@@ -16,6 +16,7 @@ import {
   PRIVATE_MODE,
 } from '../../runtime/store/files/file-ownership.ts';
 import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
+import { isStoreFile } from '../../runtime/store/read-only-store.ts';
 import { isWithin, realPathOf } from './folder-paths.ts';
 
 type Write = (piece: string | Uint8Array) => Promise<void>;
@@ -47,7 +48,10 @@ export function exportTarget(directory: string, file?: string, isZipped = false)
   const isSpecial =
     isDevice || path.startsWith('/dev/fd/') || (existsSync(path) && !statSync(path).isFile());
   const toPath = isSpecial ? toFile : replaceAtomically;
-  const ownership = isSpecial ? undefined : ownershipOfExport(path, join(directory, STORE_NAME));
+  const log = join(directory, STORE_NAME);
+  if (!isSpecial && (path === realPathOf(log) || isStoreFile(path)))
+    throw new UsageError(`the file holds a store: file=${file}; choose another name`);
+  const ownership = isSpecial ? undefined : ownershipOfExport(path, log);
   const isGzip = isZipped || /\.gz$/i.test(path);
   return (produce) =>
     toPath(path, file, (write) => (isGzip ? withGzip(write, produce) : produce(write)), ownership);

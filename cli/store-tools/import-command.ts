@@ -58,7 +58,7 @@ export function importCommand(): Command {
     const load: Load = async (source, control) => {
       if (recordFlags === undefined) {
         const { importStore } = await import('./import-store.ts');
-        const options = { ...control, logBytes, isPartial };
+        const options = { ...control, logBytes, isPartial, file };
         const { objects, notes } = await importStore(directory, source, options);
         return { summary: `imported ${count(objects, 'object')} into ${directory}`, notes };
       }

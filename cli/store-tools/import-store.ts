@@ -35,6 +35,7 @@ export interface ImportOptions {
   readonly logBytes?: number | undefined;
   /** Accepts a truncated export, and skips its incomplete last line and incomplete objects. */
   readonly isPartial?: boolean | undefined;
+  readonly file?: string | undefined;
   /** Aborting stops the import between two lines, with ERR_ABORTED. */
   readonly signal?: AbortSignal | undefined;
   readonly report?: ReportProgress | undefined;
@@ -58,7 +59,7 @@ export function importStore(
   source: AsyncIterable<Uint8Array>,
   options: ImportOptions = {},
 ): Promise<Imported> {
-  return createStore(directory, (folder) => fillStore(folder, source, options));
+  return createStore(directory, options.file, (folder) => fillStore(folder, source, options));
 }
 
 /**

@@ -142,6 +142,23 @@ test('an import that fails leaves an open store, and the file that it reads', as
   equal(await valueIn(directory), 'stored');
 });
 
+onLinux('an import from a pipe removes a leftover only after it has succeeded', async () => {
+  const to = temporaryDirectory();
+  const leftover = await storeIn(join(to, 'import.unfinished'));
+  const importFrom = (source: string): number | null => {
+    const script = `set -o pipefail; ${source} | "$0" "$1" import "$3"`;
+    return spawnSync('bash', ['-c', script, process.execPath, CLI, leftover, to], {
+      timeout: 60_000,
+    }).status;
+  };
+  equal(importFrom('"$0" "$1" export "$2" | head -2'), 1);
+  deepEqual([fs.readdirSync(to), await valueIn(leftover)], [['import.unfinished'], 'stored']);
+  // The export opens the store only after the import has locked the directory.
+  const wait = 'while [ ! -s "$3"/lock ] && ((SECONDS < 30)); do sleep 0.01; done';
+  equal(importFrom(`{ ${wait}; "$0" "$1" export "$2"; }`), 0);
+  deepEqual([fs.readdirSync(to), await valueIn(to)], [['log'], 'stored']);
+});
+
 for (const platform of ['darwin', 'win32'] as const) {
   onLinux(`${platform}: a backup leaves its source, and removes a leftover`, async () => {
     using project = new Project(emulatedSystem(platform));
@@ -154,26 +171,26 @@ for (const platform of ['darwin', 'win32'] as const) {
   });
 }
 
-test('no output file replaces a store that is open, or the source of the export', async () => {
+test('no output file replaces a store', async () => {
   const [source, linked] = [await storeIn(temporaryDirectory()), temporaryDirectory()];
   const fails = async (...args: string[]): Promise<void> => {
     const { code, err } = await run(...args);
     equal(code, 2);
-    match(err, /the file belongs to a store that is in use/);
+    match(err, /the file holds a store/);
   };
   fs.symlinkSync(join(source, 'log'), join(linked, 'log'));
   await fails('export', linked, join(source, 'log'));
-  for (const processes of [false, true]) {
+  for (const options of [{}, { processes: true }, { readOnly: true }]) {
     const directory = await storeIn(temporaryDirectory());
-    const tango = await logs.openWithThreads({ directory, processes });
+    const tango = await logs.openWithThreads({ directory, ...options });
     const link = join(temporaryDirectory(), 'link');
     fs.symlinkSync(join(directory, 'log'), link);
     for (const file of [join(directory, 'log'), link]) {
       await fails('export', source, file);
       await fails('bench', 'random-read', '--quick', '--json', file);
     }
-    await (await tango.map('map')).set('key', 'changed');
-    equal(await valueIn(directory), 'changed');
+    await tango.close();
+    equal(await valueIn(directory), 'stored');
   }
   const ordinary = join(temporaryDirectory(), 'log');
   for (let i = 0; i < 2; i++) await succeed('export', source, ordinary);

@@ -69,7 +69,7 @@ export async function importRecords(
     if (logBytes === undefined) return (await import('./add-map.ts')).addMap(directory, name, fill);
     throw inputError(`--log-bytes applies only to a new store: directory=${directory}`);
   }
-  return createStore(directory, async (folder) => {
+  return createStore(directory, input.file, async (folder) => {
     // Automatic checkpoints move the records out of the heap, whose size would otherwise limit the import.
     await using tango = await open({
       directory: folder,
