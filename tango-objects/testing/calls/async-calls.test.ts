@@ -6,6 +6,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
+import { SLICE_MS } from '../../../runtime/log/tick-slices.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
@@ -13,7 +14,13 @@ import { heapBytes } from '../support/heap-bytes.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 import { asyncCalls, type Calls } from './async-calls.ts';
 
-const CALLS_MAX = 20_000;
+/**
+ * A loop starves timers if no timer fires in this many rounds. Each round outlasts a time slice, so the next
+ * round must yield. A pause of the process uses up only one round, however long the pause is.
+ */
+const ROUNDS_MAX = 10;
+const ROUND_MS = 2 * SLICE_MS;
+const ROUND_CALLS_MIN = 10;
 
 const logs = new OpenedLogs({ logBytes: 2 ** 25 });
 const calls = logs.suite('async calls');
@@ -27,9 +34,12 @@ async function letsTimersRun(call: () => unknown): Promise<boolean> {
     hasRun = true;
   }, 0);
   try {
-    for (let i = 0; i < CALLS_MAX && !hasRun; i++) {
-      const result = call();
-      await Promise.resolve(result).catch(() => {});
+    for (let round = 0; round < ROUNDS_MAX; round++) {
+      const endMs = performance.now() + ROUND_MS;
+      for (let i = 0; !hasRun && (i < ROUND_CALLS_MIN || performance.now() < endMs); i++) {
+        const result = call();
+        await Promise.resolve(result).catch(() => {});
+      }
     }
     return hasRun;
   } catch {

@@ -126,8 +126,9 @@ async function elementCalls(tango: Tango): Promise<Record<string, Calls>> {
   const list = await tango.list<number>('list');
   const queue = await tango.queue<number>('queue');
   await list.push(0, 1, 2);
-  const elements = Array.from({ length: 1000 }, (_, element) => element);
-  for (let i = 0; i < 20; i++) await queue.push(...elements);
+  await queue.push(0);
+  // Replaces a removed element, because take() would wait forever on an empty queue.
+  const refill = (): void => queue.pushSync(0);
   return {
     TangoRegister: {
       compareAndSet: () => register.compareAndSet(0, 1),
@@ -149,8 +150,8 @@ async function elementCalls(tango: Tango): Promise<Record<string, Calls>> {
     },
     TangoQueue: {
       push: () => queue.push(1),
-      shift: () => queue.shift(),
-      take: () => queue.take(),
+      shift: () => queue.shift().then(refill),
+      take: () => queue.take().then(refill),
       clear: () => queue.clear(),
     },
   };
