@@ -146,7 +146,10 @@ inLongRun(costs)('iterating over short ledger entries yields to the event loop',
   await Promise.all(all);
   let count = 0;
   const ticks = await ticksDuring(async () => {
-    for await (const _ of ledgers.entries(ledger)) count++;
+    for await (const _ of ledgers.entries(ledger)) {
+      // Use up the time slice regularly, because a fast machine reads many entries within one slice.
+      if (++count % 250 === 0) work();
+    }
   });
   assert.ok(count === COUNT && ticks >= COUNT / 500, `${count} entries, ${ticks} ticks`);
 });

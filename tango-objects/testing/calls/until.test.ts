@@ -135,7 +135,11 @@ until('awaited calls on the direct link do not starve timers', async () => {
   for (const way of Object.values(ways)) {
     const before = ticks;
     // This loop never ends if the event loop is starved.
-    for (let i = 0; ticks < before + 2; i++) await way(i);
+    for (let i = 0; ticks < before + 2; i++) {
+      await way(i);
+      // Limit the rate, or a fast machine would fill the log within these ticks.
+      for (const endMs = performance.now() + 0.05; performance.now() < endMs; );
+    }
   }
   clearInterval(timer);
 });

@@ -19,10 +19,11 @@ import { decodeValue, encodeValue } from '../../../runtime/objects/values/value-
 import { IS_LONG, inLongRun, someOf } from '../../../shared-memory/testing/amounts.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
+import { shortSlices } from '../support/short-slices.ts';
 
 const ELEMENTS = IS_LONG ? 60_000 : 30_000;
 const PER_CHANGE = 1000;
-/** The minimum number of event-loop ticks during such an operation, even on the fastest machine. */
+/** The minimum number of event-loop ticks during such an operation, with shortSlices(). */
 const TICKS_MIN = 5;
 /** Enlarges the elements of queues and lists, so that encoding them takes a while. */
 const PADDING = Array.from({ length: 20 }, (_, i) => i);
@@ -207,6 +208,7 @@ for (const [name, kind] of someOf(Object.entries(KINDS), 1)) {
   large(`${name}: a checkpoint is consistent despite changes while it is written`, async () => {
     const tango = await logs.open();
     await fill(kind, tango);
+    using _slices = shortSlices(32);
     let isWritten = false;
     const written = tango.checkpoint().finally(() => {
       isWritten = true;
@@ -241,6 +243,7 @@ for (const [name, kind] of someOf(Object.entries(KINDS), 1)) {
 inLongRun(large)('a view catches up incrementally, and a read can interrupt it', async () => {
   const tango = await logs.open();
   await fill(KINDS.map, tango);
+  using _slices = shortSlices(1);
   const late = await logs.attach(tango);
   const opened = KINDS.map.elements(late);
   const ticks = await ticksUntil(opened);
@@ -299,6 +302,7 @@ inLongRun(large)(
   async () => {
     const tango = await logs.open();
     await fill(KINDS.map, tango);
+    using _slices = shortSlices(32);
     const journal = await tango.object(Journal, 'j');
     const other = await logs.attach(tango);
     const same = await other.object(Journal, 'j');

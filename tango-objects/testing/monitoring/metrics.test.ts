@@ -12,6 +12,7 @@ import type { MetricsOptions } from '../../monitoring/metrics.ts';
 import { mergeMetrics } from '../../monitoring/metrics-text.ts';
 import type { Tango } from '../../tango.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { shortSlices } from '../support/short-slices.ts';
 
 const MEGABYTE = 1_000_000;
 const logs = new OpenedLogs({ logBytes: 2 ** 24, actorThreads: 1 });
@@ -192,6 +193,7 @@ metrics('a measurement yields to a checkpoint in its thread', async () => {
     for (let key = 0; key < 50_000; key++) map.setSync(key, key);
   });
   const { checkpointer, run } = viewsOf(tango);
+  using _slices = shortSlices(32);
   const measured = run(checkpointer.measure(() => false));
   await tango.checkpoint();
   assert.is(await measured, undefined);
