@@ -11,6 +11,7 @@ require.resolve('comlink/dist/umd/comlink.js');
 require.resolve('comlink/dist/umd/node-adapter.js');
 require.resolve('croner');
 require.resolve('koffi');
+require.resolve('node:domain');
 require.resolve('piscina');
 
 // Name the addon of every platform, because a server may be built on one platform and run on another.
