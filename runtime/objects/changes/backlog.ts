@@ -14,8 +14,8 @@ import { type ObjectId, type RecordBatch, RecordKind, type Update } from '../rec
 export interface BacklogContext extends Pick<ThreadContext, 'client' | 'host' | 'playback'> {
   readonly largeViews: { readonly mayNeedTables: boolean; has(object: ObjectId): boolean };
   /**
-   * Whether this thread has large views, and is writing a checkpoint, trimming or rebasing. With `cacheBytes`,
-   * the checkpoints of other threads and processes count too.
+   * Whether this thread has large views, and is writing a checkpoint, trimming or rebasing. With
+   * `cacheBytes`, the checkpoints of other threads and processes count too.
    */
   isReplacing(): boolean;
 }

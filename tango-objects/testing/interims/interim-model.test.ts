@@ -3,8 +3,6 @@
  * checkpoints. Each round opens the store with random options and indexes, and ends with close() or a crash.
  */
 import { deepEqual, ok } from 'node:assert/strict';
-import { copyFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { Random } from '../../../actors/simulation/random.ts';
 import { amount, seedsOf } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
@@ -12,7 +10,7 @@ import { sleep } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
 import { cacheBytes } from '../support/file-tables.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
-import { checkpointsDuring, settled } from './interim-store.ts';
+import { checkpointsDuring, copyOpenStore, settled } from './interim-store.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '4000';
 
@@ -217,7 +215,7 @@ async function round(model: Model, random: Random, directory: string): Promise<s
     // A copy of a file that is being written would not be a crash.
     for (const objects of all) await settled(objects.tango);
     for (const objects of all) await objects.tango.flush();
-    copyFileSync(join(directory, 'log'), join(next, 'log'));
+    copyOpenStore(directory, next);
   }
   await logs.close();
   return next;

@@ -5,7 +5,7 @@ import type { Views } from '../../../runtime/objects/views.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { block } from '../../../shared-memory/testing/block.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
-import { InterimStore, stalledInterim } from '../interims/interim-store.ts';
+import { fillBacklog, InterimStore, itemsOf, stalledInterim } from '../interims/interim-store.ts';
 import { cacheBytes } from '../support/file-tables.ts';
 import { MIB, type SlowStore } from './slow-store.ts';
 
@@ -28,6 +28,9 @@ export interface Wait {
 /** Too large for the fast path. */
 export const VALUE = 'v'.repeat(70_000);
 const SHARED = { processes: true };
+const ITEM = { group: 1, text: '' };
+
+type Items = Awaited<ReturnType<typeof itemsOf>>;
 
 const set = ({ map }: SlowStore, key: string) => map.set(key, VALUE);
 const update = ({ map }: SlowStore, key: string) => map.update(key, () => VALUE);
@@ -58,6 +61,26 @@ const duringCheckpoint = {
     await until('the checkpoint has begun', () => views.checkpointer.isWriting);
   },
 };
+
+/** With `cacheBytes`, fills the backlog during an interim checkpoint that does not end. */
+function atBacklogLimit(
+  change: (store: SlowStore, key: string, large: Items) => Promise<unknown>,
+): Wait {
+  let large: Items;
+  return {
+    options: { cacheBytes },
+    open: async (store) => {
+      const interims = await withTables(() => InterimStore.filled(store.logs, store.options));
+      await store.use((store.owner = interims.tango));
+      await store.map.set('other', 1);
+      await store.allocate(8 * MIB);
+      const resume = await stalledInterim(store.owner, interims.plan(800), 'part');
+      store.onRelease(() => resume().catch(() => {}));
+      await fillBacklog((large = await itemsOf(store.owner)));
+    },
+    change: (store, key) => change(store, key, large),
+  };
+}
 
 /** Makes the data seem to exceed its limit, so that the next change needs a measurement. */
 function overstateData({ views }: SlowStore): void {
@@ -97,7 +120,7 @@ export const ROWS: Readonly<Record<string, readonly string[]>> = {
   batching: ['batching', 'call order', 'rounds', 'mailbox window'],
   playback: ['playback'],
   'time slice': ['time slice'],
-  'background work': ['background work', 'pacing'],
+  'background work': ['background work', 'pacing', 'stall', 'stall of a Sync call'],
   priority: [
     ...['priority for one object', 'priority over all threads'],
     ...['priority to catch up', "a consumer's share"],
@@ -150,6 +173,10 @@ export const WAITS: Readonly<Record<string, Wait>> = {
         [...Array(300).keys()].map((i) => store.map.set(`${i}`, i)).concat(set(store, key)),
       ),
   },
+  stall: atBacklogLimit((store, key, large) => Promise.all([large.set(1, ITEM), set(store, key)])),
+  'stall of a Sync call': atBacklogLimit(async ({ writer, map }, key, large) =>
+    writer.transactSync(() => [large.setSync(1, ITEM), map.setSync(key, VALUE)]),
+  ),
   'priority for one object': priority((other, stream) => other.onConflict(2, stream)),
   'priority over all threads': priority((other) => other.onConflict(4, ANY_STREAM)),
   'priority to catch up': priority((other) => other.requestCatchUp()),
