@@ -183,13 +183,16 @@ for (const step of someOf(STEPS, 2)) {
       signal,
     );
     try {
-      await until('this thread writes one', async () => {
-        const [interims] = await checkpointsDuring(async () => {
-          await store.change(20);
-          await settled(store.tango);
+      const { compaction, run } = viewsOf(store.tango);
+      const written = await checkpointsDuring(async () => {
+        await store.change(20);
+        await until('this thread saves the changes', async () => {
+          await run(compaction.run());
+          return unsavedOf(store.tango).updates === 0;
         });
-        return interims > 0;
+        await settled(store.tango);
       });
+      deepEqual(written, [1, 0]);
     } finally {
       unblock(signal);
     }
