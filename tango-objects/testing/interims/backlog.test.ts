@@ -14,6 +14,7 @@ import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { stalledCheckpoint } from '../support/stalled-checkpoints.ts';
 import type * as support from './interim-store.ts';
 import {
+  apply,
   checkpointsDuring,
   deltasOf,
   fillBacklog,
@@ -130,9 +131,11 @@ for (const kind of ['thread', 'process'] as const) {
     await soon(result);
     ok(wasDelayed);
   });
+}
 
+for (const kind of ['thread', 'process', 'thread of another process']) {
   test(`a stall ends when the ${kind} that writes the checkpoint dies`, async () => {
-    const store = await InterimStore.filled(logs, options);
+    const store = await InterimStore.filled(logs, kind === 'thread' ? {} : SHARED);
     const peer = await stalledPeer(store, kind, 'part');
     await store.tango.sync();
     using writer = await writerOf(store.tango);
@@ -156,7 +159,7 @@ async function stalledPeer(store: InterimStore, kind: string, step: Step): Promi
   const options = { directory: logs.directory, cacheBytes, ...SHARED };
   const peer = await (kind === 'process'
     ? logs.addPeer(Peer.inProcess()).open(options)
-    : logs.attachThread(store.tango));
+    : logs.attachThread(kind === 'thread' ? store.tango : await store.open()));
   await peer.run(
     async ({ tango, load }, url, ...args) => {
       const resume = await (await load<typeof support>(url)).stalledInterim(tango, ...args);
@@ -169,20 +172,59 @@ async function stalledPeer(store: InterimStore, kind: string, step: Step): Promi
   return peer;
 }
 
+/** Runs `body` while the thread of stalledPeer() is blocked, and then lets it finish its checkpoint. */
+async function whileBlocked(peer: Peer, body: () => Promise<void>): Promise<void> {
+  const signal = new SharedArrayBuffer(4);
+  const resumed = peer.run(
+    async ({ load, report }, url, signal) => {
+      const { blockUntilNotified } = await load<{ blockUntilNotified(signal: unknown): void }>(url);
+      report('blocked');
+      blockUntilNotified(signal);
+      await (globalThis as unknown as { resume(): Promise<void> }).resume();
+    },
+    BLOCK,
+    signal,
+  );
+  await peer.reported();
+  await Promise.all([body().finally(() => unblock(signal)), resumed]);
+}
+
+test('a stall ends when the thread that writes the checkpoint blocks', async () => {
+  const store = await InterimStore.filled(logs);
+  const peer = await stalledPeer(store, 'thread', 'part');
+  await store.tango.sync();
+  using writer = await writerOf(store.tango);
+  // Small changes reach the limit before they make a checkpoint due.
+  mock.method(viewsOf(store.tango).compaction, 'isDue', () => false);
+  await fillOwn(writer);
+  await whileBlocked(peer, async () => {
+    const result = writer.map.set(0, ITEM);
+    ok(await isDelayed(writer, result));
+    writer.clock.ms += 900;
+    await soon(result);
+  });
+});
+
+test('an interim checkpoint that gives up stalls no other process', async () => {
+  const store = await InterimStore.filled(logs, SHARED);
+  const other = await store.open();
+  const { checkpointer } = viewsOf(store.tango);
+  const marks = mock.method(viewsOf(other).checkpointer, 'onInterimMark');
+  const original = checkpointer.tryWriteInterim.bind(checkpointer);
+  checkpointer.tryWriteInterim = (isDue, views) => original(isDue, views, () => false, false);
+  await apply(store.tango, store.plan(100));
+  await until('the other process has played the mark, and is not paced', async () => {
+    await other.sync();
+    return marks.mock.callCount() > 0 && !viewsOf(other).compaction.isWritingAny;
+  });
+  await store.check(other);
+});
+
 for (const step of someOf(STEPS, 2)) {
   test(`an interim checkpoint takes over from a thread that blocks before its ${step}`, async () => {
     const store = await InterimStore.filled(logs);
     const peer = await stalledPeer(store, 'thread', step);
-    const signal = new SharedArrayBuffer(4);
-    const resumed = peer.run(
-      async ({ load }, url, signal) => {
-        (await load<{ blockUntilNotified(signal: unknown): void }>(url)).blockUntilNotified(signal);
-        await (globalThis as unknown as { resume(): Promise<void> }).resume();
-      },
-      BLOCK,
-      signal,
-    );
-    try {
+    await whileBlocked(peer, async () => {
       const { compaction, run } = viewsOf(store.tango);
       const written = await checkpointsDuring(async () => {
         await store.change(20);
@@ -193,10 +235,7 @@ for (const step of someOf(STEPS, 2)) {
         await settled(store.tango);
       });
       deepEqual(written, [1, 0]);
-    } finally {
-      unblock(signal);
-    }
-    await resumed;
+    });
     for (let round = 0; round < 2; round++) {
       await store.check();
       await store.check(await store.crashed());
