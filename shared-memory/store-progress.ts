@@ -5,7 +5,7 @@
  *
  *    0 +---------------------------------------------------------------+
  *      | the fields below, 64 bits each                                |
- *  128 +---------------------------------------------------------------+
+ *  136 +---------------------------------------------------------------+
  *      | id of the current acquisition of the write lock (32 bit)      |
  *      +---------------------------------------------------------------+
  */
@@ -13,7 +13,7 @@ import { LONG_BYTES, loadLong, raiseLong, storeLong, WORD_BYTES } from './words.
 
 const [CURSOR, DURABLE_BATCH, TRIM_MARK, RETAINED_FROM, DIRECTORY_END] = [0, 8, 9, 10, 11];
 const [FAILED_SYNCS, HAS_SYNC_FAILED, UNRECORDED_PROCESS, VACUUM_MARK] = [12, 13, 14, 15];
-const LONGS = 16;
+const [DROPPED_TOTAL, LONGS] = [16, 17];
 
 export function allocateStoreProgress(): SharedArrayBuffer {
   return new SharedArrayBuffer(LONGS * LONG_BYTES + WORD_BYTES);
@@ -97,6 +97,15 @@ export class StoreProgress {
 
   raiseVacuumMark(position: number): void {
     raiseLong(this.#longs, VACUUM_MARK, position);
+  }
+
+  /** Returns the part of LogUsage.total() that the storage units have dropped, or 0 before the first drop. */
+  droppedTotal(): number {
+    return loadLong(this.#longs, DROPPED_TOTAL);
+  }
+
+  raiseDroppedTotal(bytes: number): void {
+    raiseLong(this.#longs, DROPPED_TOTAL, bytes);
   }
 
   /** Returns the lowest position that any process may still read. Segments below it can be reused. */

@@ -89,6 +89,20 @@ shrinking('leaves the segments in use and two more, also if they were moved befo
   }
 });
 
+shrinking('does not slow down a recovery after the moved segments have been trimmed', () => {
+  const random = new Random(1);
+  const store = opened();
+  fill(store, random, 600, 200);
+  shrink(store, random);
+  const { writer } = store.run;
+  store.run.write([], { trimMark: writer.mark, window: 1 });
+  const disk = store.disk.restarted();
+  opened(disk, store.model);
+  // Listing a segment takes two reads, and searching it for later batches takes two more.
+  const { count } = writer.segments;
+  assert.ok(count > 50 && disk.calls.counts.read < 3 * count, `${disk.calls.counts.read}/${count}`);
+});
+
 shrinking('loses nothing in a crash before any call', () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) {
     const random = new Random(seed);

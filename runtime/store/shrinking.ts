@@ -57,7 +57,7 @@ export function shrinkStep(
   const count = segments.usedCount + free;
   if (count + kept >= segments.count || segments.count > MOVABLE_MAX) return true;
   if (!writer.hasBegunSegment || (segments.index ?? 0) >= count) writeEmpty(true);
-  else if (segments.highest >= count) blocking(() => writer.moveHighest());
+  else if (segments.highest >= count) blocking(() => writer.moveBelow(count));
   else {
     truncateTo(count + kept, writer, calls);
     return true;

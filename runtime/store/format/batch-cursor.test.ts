@@ -186,7 +186,7 @@ function behindMove(laterTrimMark: number): Follower {
   store.write();
   store.trim(3);
   store.writeSegments(1);
-  store.writer.moveHighest();
+  store.writer.moveBelow(store.writer.segments.highest);
   store.file.truncate(segmentOffset(3, SEGMENT_BYTES));
   // The follower's process still retains the moved segment, so this trim frees nothing.
   store.trimMark = laterTrimMark;
@@ -196,6 +196,22 @@ function behindMove(laterTrimMark: number): Follower {
 
 batchCursor('continues in the copy of a segment that has been moved', () => {
   assert.equal(behindMove(3).follow(), [4, 5, 6]);
+});
+
+batchCursor('prefers the copy to an original that a power loss has half overwritten', () => {
+  const store = new Store();
+  store.writeSegments(4);
+  const overwritten = store.write();
+  store.writeSegments(1);
+  store.trim(2);
+  store.writer.moveBelow(3);
+  writeFully(store.file, new Uint8Array(BATCH_HEADER_BYTES), overwritten);
+  const cursor = new BatchCursor(store.file, store.shape);
+  cursor.enter(cursor.segments.read().find(({ index }) => index === 2)!);
+  const seen: number[] = [];
+  const visit: BatchVisitor['visit'] = ({ first }) => seen.push(first) > 0;
+  assert.ok(cursor.advance({ ...NO_VISITOR, tail: () => cursor.mark, visit }));
+  assert.equal(seen, [2, 3, 4, 5]);
 });
 
 batchCursor('skips no trimmed position that a moved segment still has', () => {

@@ -232,7 +232,12 @@ export class BatchCursor {
    */
   #seek(visitor: BatchVisitor, isRepeated: boolean): SeekResult {
     const { last } = this;
-    const segments = withoutOriginals(this.segments.read());
+    // A listing reads the header of every segment, so a cursor that always lists can be slower than a writer.
+    // Only a segment from before the last listing can be an original that a power loss has half overwritten.
+    const adjacent = this.segments.at(this.segmentIndex + 1);
+    const isNext =
+      adjacent && adjacent.number > this.segments.newest && follows(adjacent.batch, last);
+    const segments = isNext ? [adjacent] : withoutOriginals(this.segments.read());
     const next = segments.find(({ batch }) => follows(batch, last));
     if (next !== undefined) {
       this.enter(next);

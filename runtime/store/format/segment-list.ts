@@ -31,16 +31,27 @@ export class SegmentList {
   /** Returns the started segments among the first `count`, ordered by batch number and then by index. */
   read(count = segmentsIn(this.#file, this.#segmentBytes)): StartedSegment[] {
     const started: StartedSegment[] = [];
-    this.#loader.invalidate();
     // Scan downwards, the direction in which segments move, so that a move does not hide a segment.
     for (let index = count - 1; index >= 0; index--) {
-      const batch = this.#firstBatchOf(index);
-      if (batch === undefined) continue;
-      const { first, number } = batch;
-      this.newest = Math.max(this.newest, number);
-      started.push({ index, first, number, batch, displacement: this.#loader.displacement });
+      const segment = this.at(index);
+      if (segment === undefined) continue;
+      this.newest = Math.max(this.newest, segment.number);
+      started.push(segment);
     }
     return started.sort((a, b) => a.number - b.number || a.index - b.index);
+  }
+
+  /** Returns whether the segment at `index` still begins as in `listed`, a result of read(). */
+  isAsListed(index: number, listed: readonly StartedSegment[]): boolean {
+    return this.at(index)?.number === listed.find((one) => one.index === index)?.number;
+  }
+
+  /** Returns the segment at `index`, if it is started. It may be the original of a moved segment. */
+  at(index: number): StartedSegment | undefined {
+    this.#loader.invalidate();
+    const batch = this.#firstBatchOf(index);
+    const { displacement } = this.#loader;
+    return batch && { index, first: batch.first, number: batch.number, batch, displacement };
   }
 
   #firstBatchOf(index: number): FoundBatch | undefined {

@@ -197,10 +197,10 @@ export class SegmentWriter {
     return this.#end.offset > 0;
   }
 
-  /** See Segments.moveHighest(). Throws StoreReplaced like write(). */
-  moveHighest(): void {
+  /** See Segments.moveBelow(). Throws StoreReplaced like write(). */
+  moveBelow(count: number): void {
     this.checkNotReplaced();
-    this.segments.moveHighest();
+    this.segments.moveBelow(count);
   }
 
   checkNotReplaced(): void {

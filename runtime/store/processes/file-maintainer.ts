@@ -240,7 +240,7 @@ export class FileMaintainer implements Actor {
   *#round(): Procedure<void> {
     const client = this.#client;
     const file = this.#file;
-    const { sequencer } = client.memory;
+    const { sequencer, storeProgress, usage } = client.memory;
     this.#updateExemption();
     // Look at the file itself, so that damage is noticed.
     this.#lock.forgetCounter();
@@ -258,12 +258,14 @@ export class FileMaintainer implements Actor {
     if (file.cursor.reservedMs === undefined && file.cursor.bytesLeft > 0)
       file.tryWithLock(() => file.writer.writeEndMark());
     // A thread that died with the write lock has left holding() set. Taking and releasing the lock clears it.
-    if (client.memory.storeProgress?.holding() !== 0) file.tryWithLock(() => {});
+    if (storeProgress?.holding() !== 0) file.tryWithLock(() => {});
     if (sequencer.rejectReason() === 0) client.outsideFlight(() => this.#space.maintain());
     if (this.#space.lacksSpace) this.#growSoon();
     this.#checkpointStreams();
     const mark = sequencer.memoryMark();
+    const droppedTotal = usage.total() - usage.bytesSince(mark);
     if (mark > this.#dropped) yield* dropFromUnits(client, mark);
+    storeProgress?.raiseDroppedTotal(droppedTotal);
     this.#dropped = mark;
   }
 
@@ -411,7 +413,7 @@ class StoreSpace {
       const isSameSegment =
         this.#listed !== undefined && cursor.bytesLeft <= this.#listed.writer.unwritten;
       if (this.#listed?.state !== state || !isSameSegment)
-        this.#listed = { writer: writer.listSegments(), state };
+        this.#listed = { writer: writer.listSegments(true), state };
     } catch (error) {
       if (error instanceof StoreReplaced) return undefined;
       throw error;

@@ -25,7 +25,7 @@ export class SharedSpace {
 
   /** Adds one segment if fewer than `bytes` are free, and publishes the free space. */
   allocate(bytes: number): void {
-    const listed = this.#writer.listSegments();
+    const listed = this.#writer.listSegments(true);
     if (bytes > 0) this.#upkeep.tryGrow(listed, bytes);
     this.#upkeep.publish(listed, listed.trimMark);
   }

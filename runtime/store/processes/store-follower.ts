@@ -36,6 +36,11 @@ import { StoreReplaced } from '../format/segment-writer.ts';
 const JUMP_POSITIONS_MIN = 8;
 /** How many times to try the sequencer's lock. This spins several times as long as applying a batch takes. */
 const LOCK_ATTEMPTS_MAX = 2000;
+/**
+ * The most bytes in each replica, with and without `cacheBytes`. The maintainer drops entries only after it has
+ * caught up and synced the file, which can take as long as another process's whole checkpoint.
+ */
+const [HELD_BYTES_MAX, DEFAULT_HELD_BYTES_MAX] = [16 * 2 ** 20, 128 * 2 ** 20];
 
 export class StoreFollower implements BatchVisitor, RecordVisitor {
   readonly #client: LogClient;
@@ -225,7 +230,8 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
       const text = 'this process has reached the maximum number of streams; open the log again';
       throw new TangoError('ERR_TOO_MANY_STREAMS', text);
     }
-    if (!lanes.placeEncoded(position, words, base, bytes)) this.#evictBelow(position + 1);
+    if (this.#isFull() || !lanes.placeEncoded(position, words, base, bytes))
+      this.#evictBelow(position + 1);
     // The only system entries in a store are checkpoints of the stream state. One process's is enough.
     if (countWord >>> layout.ENTRY_KIND_SHIFT === layout.EntryKind.SYSTEM)
       sequencer.raiseCheckpointPosition(position);
@@ -244,6 +250,12 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
 
   trimmed(position: Position): void {
     this.applyTrim(position, this.#batch);
+  }
+
+  #isFull(): boolean {
+    const { usage, fileUsage, sizes } = this.#client.memory;
+    const held = usage.total() - (this.#progress.droppedTotal() || fileUsage.openedTotal());
+    return held > (sizes.cacheBytes === undefined ? DEFAULT_HELD_BYTES_MAX : HELD_BYTES_MAX);
   }
 
   /** Makes threads read the positions below `end` from the file. Call it BEFORE the tail passes them. */

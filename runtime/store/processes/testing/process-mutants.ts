@@ -354,6 +354,42 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     seenBy: [UPKEEP, 'loses its thread'],
   },
   {
+    what: 'a writer begins a segment by its last listing alone',
+    file: WRITER,
+    edits: [['return isFree ? writer', 'return true ? writer']],
+    seenBy: [WRITER, 'moved after its last listing'],
+  },
+  {
+    what: 'a listing is reused after the file has shrunk',
+    file: WRITER,
+    edits: [['index < count', 'true']],
+    seenBy: [WRITER, 'has lost one of its segments'],
+  },
+  {
+    what: 'a listing is reused for a later segment at the same index',
+    file: WRITER,
+    edits: [['segments.isAsListed(segmentIndex, this.#listed)', 'true']],
+    seenBy: [WRITER, 'at the same index'],
+  },
+  {
+    what: 'a cursor enters an adjacent segment from before its last listing',
+    file: CURSOR,
+    edits: [['adjacent.number > this.segments.newest', 'true']],
+    seenBy: [CURSOR, 'half overwritten'],
+  },
+  {
+    what: 'a follower copies entries into full units',
+    file: FOLLOWER,
+    edits: [['this.#isFull() || ', '']],
+    seenBy: [FOLLOWER, 'bypass full units'],
+  },
+  {
+    what: 'shrinking reverses the order of the segments',
+    file: 'runtime/store/shrinking',
+    edits: [['writer.moveBelow(count)', 'writer.moveBelow(segments.highest)']],
+    seenBy: ['runtime/store/shrinking', 'does not slow down a recovery'],
+  },
+  {
     what: 'shrinking begins while the file grows',
     file: 'runtime/store/shrinking',
     edits: [['segments.count > this.#count', 'false']],
