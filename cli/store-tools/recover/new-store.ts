@@ -139,8 +139,10 @@ export class NewStore {
       const text = `a checkpoint cannot be written in entries of at most ${entryBytesMax} bytes`;
       throw new TangoError('ERR_ENTRY_TOO_LARGE', text);
     }
-    const parts = rechunk(pieces, new Uint8Array(partBytes));
-    return Array.from(parts, (bytes) => this.#append({ kind: RecordKind.PART, bytes }));
+    const parts: number[] = [];
+    for (const bytes of rechunk(pieces, new Uint8Array(partBytes)))
+      if (bytes.length > 0) parts.push(this.#append({ kind: RecordKind.PART, bytes }));
+    return parts;
   }
 
   /** The stream leads below the trim mark. A playback from position 0 must therefore use the checkpoint. */

@@ -6,11 +6,12 @@ import { type BatchRecord, decodeRecord, type Large, RecordKind } from './record
 
 /**
  * Regroups `pieces` into chunks of `full.length` bytes; the last chunk may be shorter. Every chunk uses
- * `full` as its buffer and is valid only until the next chunk is requested.
+ * `full` as its buffer and is valid only until the next chunk is requested. Empty pieces are passed on.
  */
 export function* rechunk(pieces: Iterable<Uint8Array>, full: Uint8Array): Iterable<Uint8Array> {
   let filled = 0;
   for (const piece of pieces) {
+    if (piece.length === 0) yield piece;
     for (let at = 0; at < piece.length; ) {
       const next = piece.subarray(at, at + full.length - filled);
       full.set(next, filled);
