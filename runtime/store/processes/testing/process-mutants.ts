@@ -160,7 +160,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     file: FOLLOWER,
     edits: [
       [
-        'if (!lanes.placeEncoded(position, words, base, bytes))\n            this.#evictBelow(position + 1);',
+        'if (this.#isFull() || !lanes.placeEncoded(position, words, base, bytes))\n            this.#evictBelow(position + 1);',
         'const isPlaced = lanes.placeEncoded(position, words, base, bytes);',
       ],
       [GRANT, `${GRANT} if (!isPlaced) this.#evictBelow(position + 1);`],
@@ -321,7 +321,7 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     what: 'a paused thread trusts its test of a lease',
     file: OTHER,
     edits: [['Math.abs(wallMs() - nowMs) < FROZEN_MS', 'true']],
-    seenBy: simulation(EARLY, 1968),
+    seenBy: simulation(EARLY, 919),
   },
   {
     what: 'a process keeps its sessions after its lease has expired',
