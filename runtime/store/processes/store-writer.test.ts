@@ -88,6 +88,23 @@ test('a writer does not overwrite a segment that was moved after its last listin
   checkIsComplete(setup, other);
 });
 
+test('a writer that retains trimmed segments begins the lowest free one, which may be an original', () => {
+  const [setup, writer, other] = twoProcesses();
+  begin(writer, 20);
+  const { mark } = writer.file.cursor;
+  begin(writer, 3);
+  trim(writer, other, mark);
+  writer.client.memory.storeProgress!.setRetainedFrom(0);
+  while (!other.file.trySync());
+  const move = (): void => void other.file.writer.rearrange((one) => one.moveBelow(20));
+  // The first segment that records the trim must precede the move.
+  begin(writer, 1);
+  ok(other.file.tryWithLock(move));
+  begin(writer, 1);
+  equal(writer.file.cursor.segmentIndex, 20);
+  checkIsComplete(setup, writer);
+});
+
 test('a listing is not reused once the file has lost one of its segments', () => {
   const [, writer, other] = beforeShrink();
   while (!shrinkStep(other));

@@ -360,6 +360,12 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     seenBy: [WRITER, 'moved after its last listing'],
   },
   {
+    what: 'a writer that retains trimmed segments reuses its listing',
+    file: WRITER,
+    edits: [[' && hasFreedAll', '']],
+    seenBy: [WRITER, 'may be an original'],
+  },
+  {
     what: 'a listing is reused after the file has shrunk',
     file: WRITER,
     edits: [['index < count', 'true']],
