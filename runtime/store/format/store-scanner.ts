@@ -193,8 +193,8 @@ export class StoreScanner {
 
   /**
    * Throws ERR_CORRUPT if a free segment has been reused for durable batches, and has lost the write of its
-   * first block. A writer chooses the lowest free index, and segments become free in order, so only one that is
-   * below all earlier ones can have been next. These are few, because writers and moves fill the file upwards.
+   * first block. A writer chooses the lowest free index, and segments become free in order, so only one
+   * below all earlier ones can have been next. These are few: writers and moves fill the file upwards.
    */
   #checkReused(
     last: LastBatch | undefined,

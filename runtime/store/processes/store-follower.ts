@@ -37,8 +37,8 @@ const JUMP_POSITIONS_MIN = 8;
 /** How many times to try the sequencer's lock. This spins several times as long as applying a batch takes. */
 const LOCK_ATTEMPTS_MAX = 2000;
 /**
- * The most bytes in each replica, with and without `cacheBytes`. The maintainer drops entries only after it has
- * caught up and synced the file, which can take as long as another process's whole checkpoint.
+ * The most bytes in each replica, with and without `cacheBytes`. The maintainer drops entries only after it
+ * has caught up and synced the file, which can take as long as another process's whole checkpoint.
  */
 const [HELD_BYTES_MAX, DEFAULT_HELD_BYTES_MAX] = [16 * 2 ** 20, 128 * 2 ** 20];
 

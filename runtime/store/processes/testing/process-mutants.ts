@@ -160,7 +160,8 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
     file: FOLLOWER,
     edits: [
       [
-        'if (this.#isFull() || !lanes.placeEncoded(position, words, base, bytes))\n            this.#evictBelow(position + 1);',
+        'if (this.#isFull() || !lanes.placeEncoded(position, words, base, bytes))\n' +
+          '            this.#evictBelow(position + 1);',
         'const isPlaced = lanes.placeEncoded(position, words, base, bytes);',
       ],
       [GRANT, `${GRANT} if (!isPlaced) this.#evictBelow(position + 1);`],
