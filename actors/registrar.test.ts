@@ -246,6 +246,24 @@ registering('closes in the middle of handshakes', async () => {
   }
 });
 
+registering('connects again if a living owner has dropped the connection', async () => {
+  const { registrar } = await listen();
+  const { emit } = Server.prototype;
+  let drops = 0;
+  // This is what libuv does during a shortage of descriptors, which may end at once.
+  Server.prototype.emit = function (this: Server, ...args: [string, Socket]) {
+    if (args[0] !== 'connection' || drops === 3) return Reflect.apply(emit, this, args);
+    drops++;
+    args[1].destroy();
+  } as never;
+  try {
+    assert.is((await register(registrar.address)).registration.thread, FIRST);
+  } finally {
+    Reflect.deleteProperty(Server.prototype, 'emit');
+  }
+  assert.equal([drops, registrar.attached], [3, 1]);
+});
+
 registering('rejects when another process answers', async () => {
   const path = `\0tangolog-test-${process.pid}`;
   for (const answer of ['no JSON\n', '', 'x'.repeat(10_000)]) {

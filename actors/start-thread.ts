@@ -140,12 +140,13 @@ export function requirePackage(name: string, main?: string): unknown {
 requirePackage.tracedFiles = (): Promise<unknown> =>
   import(/* webpackIgnore: true */ /* turbopackIgnore: false */ '../actors/traced-files.cts');
 
-/** Returns ERR_UNSUPPORTED if a shortage of file descriptors has caused `cause`, or exists now. */
-export function descriptorShortage(cause?: unknown): TangoError | undefined {
+/** Returns ERR_UNSUPPORTED if a shortage of file descriptors has caused `cause`, or `needed` are not free. */
+export function descriptorShortage(cause?: unknown, needed = 1): TangoError | undefined {
+  const opened: number[] = [];
   const isShortage = (error: unknown) => ['EMFILE', 'ENFILE'].includes(Object(error).code);
   try {
     if (isShortage(cause)) throw cause;
-    closeSync(openSync(devNull, 'r'));
+    while (opened.length < needed) opened.push(openSync(devNull, 'r'));
     return undefined;
   } catch (error) {
     if (!isShortage(error)) return undefined;
@@ -153,6 +154,8 @@ export function descriptorShortage(cause?: unknown): TangoError | undefined {
     return new TangoError('ERR_UNSUPPORTED', `${text}; retry, or raise ulimit -n`, {
       cause: error,
     });
+  } finally {
+    for (const descriptor of opened) closeSync(descriptor);
   }
 }
 

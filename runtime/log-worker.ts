@@ -1,6 +1,7 @@
 /** The entry point of an actor thread. */
 import { workerData } from 'node:worker_threads';
 import { type ActorThreadData, runActorThread, takeOver } from '../actors/actor-thread.ts';
+import { loadComlink } from '../actors/control.ts';
 import type { SocketAddress } from '../actors/local-socket.ts';
 import { LogMemory } from '../actors/log-memory.ts';
 import { ioThread } from '../actors/placement.ts';
@@ -40,6 +41,7 @@ async function start(data: LogThreadData): Promise<void> {
   // Otherwise `workerData` would retain the tables until the thread exits.
   data.tables.length = 0;
   // Load the code BEFORE taking over, so that the stand-in continues if that fails.
+  loadComlink();
   const createActors: ActorFactory =
     isBackendThread && backend
       ? await loadBackendActor(backend)

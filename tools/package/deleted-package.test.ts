@@ -41,14 +41,36 @@ open({ logBytes: 1 << 20, entryBytesMax: 4096, actorThreads: 1 }).then(async (ta
   clearInterval(alive);
 });`;
 
-async function retriesWithout(path: string): Promise<unknown> {
+/** Only the new threads miss the path, because the owner has loaded it for an earlier log. */
+const LATER_LOG = `
+const { renameSync } = require('node:fs');
+const { once } = require('node:events');
+const path = process.argv[1];
+const { open, attach } = require('./package/bundle/load.js').bundle.index;
+const alive = setInterval(() => {}, 1000);
+open().then(async (earlier) => {
+  await (await attach(earlier.handle)).close();
+  await earlier.close();
+  renameSync(path, path + '.old');
+  const tango = await open();
+  const attaching = attach(tango.handle);
+  const [{ code }] = await once(process, 'warning');
+  const position = await tango.log.append(Buffer.from('entry'));
+  console.log(JSON.stringify({ code, position }));
+  renameSync(path + '.old', path);
+  await (await attaching).close();
+  await tango.close();
+  clearInterval(alive);
+});`;
+
+async function retriesWithout(path: string, program = PROGRAM): Promise<unknown> {
   const cwd = temporaryDirectory();
   const joined = join(root, 'dist', 'joined');
   const comlink = join('node_modules', 'comlink');
   cpSync(join(joined, readdirSync(joined)[0]), join(cwd, 'package'), { recursive: true });
   cpSync(join(root, comlink), join(cwd, comlink), { recursive: true });
   const options = { cwd, timeout: 60_000 };
-  const { stdout } = await promisify(execFile)(process.execPath, ['-e', PROGRAM, path], options);
+  const { stdout } = await promisify(execFile)(process.execPath, ['-e', program, path], options);
   return JSON.parse(stdout);
 }
 
@@ -63,6 +85,11 @@ for (const path of ['package', 'node_modules/comlink/dist']) {
 deleted('threads that cannot load their code are retried less than once a second', async () => {
   const retries = await retriesWithout('package/bundle/library.js');
   assert.equal(retries, { hasStarted: true, isSlow: true });
+});
+
+deleted('a log keeps working while its new threads cannot load comlink', async () => {
+  const result = await retriesWithout('node_modules/comlink/dist/umd/node-adapter.js', LATER_LOG);
+  assert.equal(result, { code: 'TANGO_THREAD_NOT_STARTED', position: 0 });
 });
 
 deleted.run();

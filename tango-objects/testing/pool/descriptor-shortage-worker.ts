@@ -2,11 +2,13 @@
  * A program that makes the call that its first argument names while it has no free file descriptor, and again
  * afterwards. It prints both outcomes. The second argument is an empty directory.
  */
-import { closeSync, openSync, writeFileSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { attach, open, type Tango, type TangoError } from 'tangolog';
 import { createKeyv } from 'tangolog/cache-manager';
+import { LogMemory } from '../../../actors/log-memory.ts';
+import { until } from '../../../shared-memory/testing/within.ts';
 
 type Call = () => unknown;
 
@@ -32,8 +34,14 @@ const CALLS: Record<string, (tango: Tango) => Promise<Call>> = {
     return inShortage(() => createKeyv(map as never).set('key', 1));
   },
   async attach(tango) {
-    await attach(tango.handle);
+    await connectThreads(tango);
     return inShortage(() => attach(tango.handle));
+  },
+  /** The thread can connect, but the owner cannot accept the connection. */
+  async 'attach with one descriptor'(tango) {
+    const call = await CALLS.attach(tango);
+    closeSync(descriptors.pop()!);
+    return call;
   },
   /** As if another thread had used the last descriptor while tangolog was loading the packages. */
   async 'cached failure'(tango) {
@@ -54,6 +62,18 @@ const CALLS: Record<string, (tango: Tango) => Promise<Call>> = {
     return () => pool.run('task').finally(writeTasks);
   },
 };
+
+/** Waits for both ends of every connection, because one that is dropped in a shortage frees a descriptor. */
+async function connectThreads(tango: Tango): Promise<void> {
+  const isSocket = (fd: string) =>
+    statSync(`/proc/self/fd/${fd}`, { throwIfNoEntry: false })?.isSocket();
+  const sockets = (): number => readdirSync('/proc/self/fd').filter(isSocket).length;
+  const before = sockets();
+  await attach(tango.handle);
+  // The owner and the monitor listen. Actors and both clients connect to the monitor, and one to the owner.
+  const connections = new LogMemory(tango.handle.buffers).sizes.actorThreads + 3;
+  await until('every connection', () => sockets() === before + 2 + 2 * connections);
+}
 
 function inShortage(call: Call): Call {
   try {

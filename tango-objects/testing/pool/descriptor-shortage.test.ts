@@ -14,7 +14,16 @@ const PROGRAM = fileURLToPath(
 const test = suite('a shortage of file descriptors');
 const onLinux = onlyIf(process.platform === 'linux', test);
 
-for (const call of ['cron', 'pool', 'store', 'keyv', 'attach', 'cached failure', 'task module']) {
+for (const call of [
+  'cron',
+  'pool',
+  'store',
+  'keyv',
+  'attach',
+  'attach with one descriptor',
+  'cached failure',
+  'task module',
+]) {
   onLinux(`the error names the cause, and the next call works: ${call}`, async () => {
     const command = ['ulimit -n 256; exec "$0" "$@"', process.execPath, PROGRAM, call];
     const args = ['-c', ...command, temporaryDirectory()];
