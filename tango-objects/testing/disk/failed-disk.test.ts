@@ -12,6 +12,7 @@ import { IS_LONG, inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { attach, open, type Tango } from '../../tango.ts';
+import { countCalls } from '../support/call-counts.ts';
 import { withCaseFilter } from '../support/case-filter.ts';
 import { viewsOf } from '../support/opened-logs.ts';
 
@@ -252,7 +253,11 @@ failedDisk('a store at its data limit reports the failed sync of another process
   const map = await tango.map('map');
   await fill((i) => map.set(i, LARGE));
   await tango.flush();
-  // This process has nothing left to sync, so no sync of its own reveals the failure.
+  // The maintainer may notice the failure below first, so check that a rejected change searches for one.
+  const searches = await countCalls(viewsOf(tango).client.sharedStore!, 'detectFailure', () =>
+    codeOf(() => map.set(-1, LARGE)),
+  );
+  assert.ok(searches > 0);
   const { sharedStore } = viewsOf(await openStore(true)).client;
   await tango.sync();
   await tango.flush();
