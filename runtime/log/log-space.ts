@@ -64,6 +64,8 @@ export class LogSpace {
   readonly reserveBytes: number;
   /** The bytes that this thread has appended but not yet added to the shared total. */
   pending = 0;
+  /** Called whenever this thread has added to the shared total. */
+  onFlush = (): void => {};
 
   constructor(client: SpaceClient) {
     this.#client = client;
@@ -90,6 +92,7 @@ export class LogSpace {
     usage.add(this.pending, Math.max(0, sequencer.tail() - 1));
     this.pending = 0;
     this.#client.fileSpace.onSpaceUsed();
+    this.onFlush();
     if (this.backlog() <= BACKLOG_BYTES_MAX || sequencer.isPaused()) return;
     const half = usage.positionBefore(BACKLOG_BYTES_MAX / 2) + 1;
     sequencer.pauseUntilDurable(Math.min(half, sequencer.tail()));

@@ -19,7 +19,10 @@ const SMALL_UNIT_BYTES = 384 * MIB;
  * Allocates the log's buffers, and retries with smaller units if address space is limited. Throws
  * ERR_OUT_OF_MEMORY if that fails too.
  */
-export function allocateLogBuffers(sizes: LogSizes): LogBuffers {
+export function allocateLogBuffers(given: LogSizes): LogBuffers {
+  // Node reports the absence of a limit as 0, as undefined, or as a number near 2^63 or 2^64.
+  const memoryLimit = process.constrainedMemory?.();
+  const sizes = memoryLimit > 0 && memoryLimit < 2 ** 53 ? { ...given, memoryLimit } : given;
   try {
     return allocateLog(sizes);
   } catch {

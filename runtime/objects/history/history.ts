@@ -20,7 +20,7 @@ import { replacedBy } from '../checkpoints/replaced-range.ts';
 import { Directory, type DirectoryEntry, type NamedObject } from '../hosting/directory.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Playback } from '../playback/playback.ts';
-import { EntryLoader, isTrimmedError } from '../records/entry-loader.ts';
+import { EntryLoader, isTrimmedError, trimmedError } from '../records/entry-loader.ts';
 import {
   checkPosition,
   type LogClient,
@@ -29,6 +29,7 @@ import {
   type Procedure,
   pinLog,
   runTimeSliced,
+  throwWithCause,
   unwrittenError,
 } from '../records/log.ts';
 import type { LogReference } from '../records/log-reference.ts';
@@ -138,7 +139,9 @@ export class Snapshot implements ObjectsAt {
     const entry = this.#directory.find(name);
     const id = entry?.id ?? DIRECTORY_ID;
     // The closure references the snapshot, so the pin lasts as long as the object can read the log.
-    const updateAt = (at: LogReference) => this.#context.updateAt(at);
+    const updateAt = (at: LogReference) =>
+      this.#context.updateAt(at) ??
+      throwWithCause(trimmedError(at.from), this.#context.client.memory);
     let pin: TablePin | undefined;
     const valuesPin = (): TablePin =>
       (pin ??= this.#context.iterators.newPin(lowestReference(detached.player, this.position)));
@@ -197,8 +200,9 @@ export class Snapshot implements ObjectsAt {
     const { client, run } = this.#context;
     const past = new Playback(client);
     past.host(id, player);
-    await run(past.begin(this.position, since));
-    await run(past.playTo(this.position));
+    const fail = (error: unknown): never => throwWithCause(error, client.memory);
+    await run(past.begin(this.position, since)).catch(fail);
+    await run(past.playTo(this.position)).catch(fail);
   }
 }
 

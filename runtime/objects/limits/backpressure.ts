@@ -3,13 +3,14 @@
  * do not, mustWait() closes the fast path, and the changes of an entry wait for the following, in order:
  *
  *   prepare()     1. earlier entries of `log.append` that wait for the file (log/waiting-appends.ts)
- *                 2. a checkpoint that was already due at this thread's first check
+ *                 2. a checkpoint that they outrun, or that was already due at this thread's first check
  *                 3. the growth of the file (log/file-space.ts)
  *   data-quota.ts 4. a measurement of the data, if the decision to reject a change depends on it
  *   makeSpace()   5. checkpoints and trims, until the log is within its limits (compaction/space-budget.ts)
  *
  * In a store, an accepted change then holds a claim on the file's space.
  */
+import { Counter } from '../../../actors/thread-counters.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { Compaction } from '../compaction/compaction.ts';
 import type { LogGarbage } from '../compaction/log-garbage.ts';
@@ -28,6 +29,8 @@ import {
 } from '../records/log.ts';
 
 const POLL_MS = 1;
+/** The pauses of changes that outrun a checkpoint are a promise (protocol.md#low-memory). */
+const [FREE_BYTES, STEP_BYTES, PAUSE_MS_MAX, READ_MS_MAX] = [8 * 2 ** 20, 256 * 1024, 250, 10];
 
 export type ChangeUse = Extract<SpaceUse, 'change' | 'deletion' | 'bulkRemoval'>;
 /** The bytes of an entry's changes for each use, and how much they add to the data. */
@@ -37,10 +40,7 @@ export type SpaceErrors = Partial<Record<ChangeUse, TangoError>>;
 interface BackpressureContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly garbage: LogGarbage;
   readonly budget: SpaceBudget;
-  readonly compaction: Pick<
-    Compaction,
-    'isOn' | 'isRunning' | 'isWriting' | 'isOverdue' | 'run' | 'runForSpace'
-  >;
+  readonly compaction: Compaction;
 }
 
 export class Backpressure {
@@ -51,6 +51,8 @@ export class Backpressure {
   #stuckAt = '';
   /** The claim for the entry that the outbox is sending. */
   #claimed = 0;
+  /** Pauses begin at these bytes of all changes, and recur at these APPENDED_BYTES of this thread. */
+  #pausesAt = { all: 0, own: 0, start: -1 };
 
   constructor(context: BackpressureContext) {
     this.#context = context;
@@ -59,7 +61,8 @@ export class Backpressure {
   /** Whether changes of `bytes` may have to wait, apart from the growth of the file. */
   mustWait(bytes: number): boolean {
     const { client, compaction } = this.#context;
-    return !client.waitingAppends.isEmpty || this.#lacksSpace(bytes) || compaction.isOverdue();
+    const isBehind = compaction.isOverdue() || this.#pauseMs() > 0;
+    return !client.waitingAppends.isEmpty || this.#lacksSpace(bytes) || isBehind;
   }
 
   /** Claims the space for an entry of `bytes` that may all be new data, if the file has ample space. */
@@ -74,6 +77,11 @@ export class Backpressure {
   *prepare(bytes: number): Procedure<TangoError | undefined> {
     const { client, budget, compaction } = this.#context;
     yield* client.waitingAppends.untilEarlierEnded();
+    const [pauseMs, reads] = [this.#pauseMs(), client.waitingReads];
+    if (pauseMs > 0) {
+      yield { pauseMs, until: () => !compaction.isWriting || client.waitingReads > reads };
+      this.#pausesAt.own = client.counters.get(Counter.APPENDED_BYTES) + STEP_BYTES;
+    }
     // A program that always exits soon after its first change would otherwise never finish a checkpoint.
     if (compaction.isOverdue()) {
       // A failed checkpoint does not concern the change that waits.
@@ -173,6 +181,20 @@ export class Backpressure {
       if (this.#stuckAt === state) return false;
     }
     return true;
+  }
+
+  /** A tick has one time slice of a checkpoint but any number of changes, which could fill the memory. */
+  #pauseMs(): number {
+    const { client, garbage, compaction } = this.#context;
+    const [{ usage, capabilities }, at] = [client.memory, this.#pausesAt];
+    const isInvolved = compaction.isRunning || compaction.watch.memory.isLow;
+    if (capabilities.outlivesProcess || !isInvolved || !compaction.isWriting) return 0;
+    // The tracked bytes are those of checkpoints. The state start identifies the checkpoint in progress.
+    const [all, start] = [usage.total() - usage.snapshot().bytes, usage.stateStart()];
+    if (at.start !== start) [at.all, at.start] = [all + FREE_BYTES + garbage.cost() / 2, start];
+    if (client.counters.get(Counter.APPENDED_BYTES) < at.own) return 0;
+    const msMax = client.waitingReads > 0 ? READ_MS_MAX : PAUSE_MS_MAX;
+    return Math.min((all - at.all) / STEP_BYTES, msMax);
   }
 
   /**

@@ -130,7 +130,7 @@ export class DataQuota {
     // Allocate FIRST, because a quota that this reveals lowers the data limit.
     const failure = yield* backpressure.prepare(allBytes);
     if (failure) return new Map(changes.map((change) => [change, failure]));
-    if (client.fileSpace.isOn && this.tryAccept(allBytes)) return new Map();
+    if (this.tryAccept(allBytes)) return new Map();
     let growths = yield* this.#growthsOf(changes);
     // Estimate again, because the views may have changed during the expiry or the measurement.
     if (compaction.isOn && (yield* this.#tryImproveEstimate(growths)))

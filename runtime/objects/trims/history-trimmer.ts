@@ -7,7 +7,7 @@ import { nominalBytes } from '../../../actors/log-memory.ts';
 import type { CheckpointTable, PositionedSummary } from '../base/checkpoint-table.ts';
 import { replacedBy, replacedTo } from '../checkpoints/replaced-range.ts';
 import type { CheckpointContext } from '../checkpoints/state-encoder.ts';
-import { KnownCheckpoints, newestCheckpoint } from '../playback/checkpoints-in-log.ts';
+import { KnownCheckpoints, newestCheckpoint, sectionsOf } from '../playback/checkpoints-in-log.ts';
 import { KnownInterims } from '../playback/interims-in-log.ts';
 import { damagedPosition } from '../records/entry-loader.ts';
 import {
@@ -26,12 +26,16 @@ import { TableWait } from './table-wait.ts';
 
 /** By default, the history's share of the log is `compaction.trigger`, clamped to these bounds. */
 const [HISTORY_SHARE_MIN, HISTORY_SHARE_MAX] = [1 / 4, 7 / 16];
+/** This much history remains however low memory is. */
+const HISTORY_MIN = 16 * 2 ** 20;
 const TABLE_POLL_MS = 2;
 /** The most bytes of the log that #followCheckpoints() searches at once. */
 const FOLLOWED_BYTES_MAX = 16 * 2 ** 20;
 
 export class HistoryTrimmer {
   readonly historyBytes: number;
+  /** See Due.retainedMax. */
+  retainedMax = Number.POSITIVE_INFINITY;
   readonly #context: CheckpointContext;
   readonly #checkpoints = new KnownCheckpoints();
   readonly #interims: KnownInterims;
@@ -73,10 +77,10 @@ export class HistoryTrimmer {
     if (client.space.used() < this.historyBytes) yield* this.#followCheckpoints();
     const trimMark = client.memory.sequencer.trimMark();
     const isForced = isTooLong(trimMark);
-    if (client.space.used() < this.historyBytes && !isForced) return;
+    if (client.space.used() < Math.min(this.historyBytes, this.retainedMax) && !isForced) return;
     // Read the tail BEFORE the search, which may miss the marks above it.
     const tail = client.tail();
-    const { needed, isComplete } = yield* this.#neededForHistory(trimMark, tail);
+    const { needed, isComplete, isShort } = yield* this.#neededForHistory(trimMark, tail);
     // The record of the newest checkpoint may itself be waiting for the space that this trim frees.
     const { sequencer } = client.memory;
     const isWaiting = ({ position }: PositionedSummary): boolean =>
@@ -89,19 +93,21 @@ export class HistoryTrimmer {
       if (Math.min(checkpoint.limit, lowestHold(client.memory)) <= trimMark && !isForced) return;
       const replaced = yield* this.#replacedBy(checkpoint);
       const unpinnedTo = isForced ? 0 : checkpoint.covered;
-      if (isNewest || !isTooLong(replaced))
-        return yield* this.#trimTo(replaced, unpinnedTo, checkpoint.position + 1, isUrgent);
+      if (!isNewest && isTooLong(replaced)) continue;
+      // Record the cause BEFORE the trim, which a feed in another thread may notice at once.
+      if (isShort && replaced > trimMark) client.memory.usage.droppedTo(replaced);
+      return yield* this.#trimTo(replaced, unpinnedTo, checkpoint.position + 1, isUrgent);
     }
   }
 
   /**
    * Returns the checkpoints that the history needs, oldest first. `isComplete` is true if the log from the
-   * first of them to `tail` contains the whole history.
+   * first of them to `tail` contains the whole history, or what `retainedMax` leaves of it (`isShort`).
    */
   *#neededForHistory(
     trimMark: Position,
     tail: Position,
-  ): Procedure<{ needed: PositionedSummary[]; isComplete: boolean }> {
+  ): Procedure<{ needed: PositionedSummary[]; isComplete: boolean; isShort: boolean }> {
     const { client, playback } = this.#context;
     const { space, memory } = client;
     const table = yield* this.#table();
@@ -111,23 +117,31 @@ export class HistoryTrimmer {
     const interims = isStored ? yield* this.#interims.sizes(playback.loader, from) : [];
     const pin = this.lowestPin();
     const needed: PositionedSummary[] = [];
-    let [history, end, isComplete] = [0, tail, false];
+    let [history, end, isComplete, isShort] = [0, tail, false, false];
     let checkpoint = table.furthest(Number.POSITIVE_INFINITY);
-    for (
-      ;
-      checkpoint !== undefined && checkpoint.limit >= trimMark && !isComplete;
-      checkpoint = table.furthest(checkpoint.covered - 1)
-    ) {
+    while (checkpoint !== undefined && checkpoint.limit >= trimMark && !isComplete) {
       needed.push(checkpoint);
       // The bytes from a mark to the next record may belong to a checkpoint, even if that has never finished.
       end = Math.min(end, this.#checkpoints.markAbove(checkpoint.position));
       let bytes = space.used(checkpoint.position) - space.used(end);
       for (const [at, size] of interims) if (at > checkpoint.position && at < end) bytes -= size;
       history += Math.max(0, bytes);
-      end = checkpoint.covered;
-      isComplete = history >= this.historyBytes && checkpoint.covered <= pin;
+      if (this.retainedMax < Infinity && history < HISTORY_MIN)
+        history += (yield* unlessTrimmed(this.#changesDuring(checkpoint))) ?? 0;
+      [end, checkpoint] = [checkpoint.covered, table.furthest(checkpoint.covered - 1)];
+      const withOlder = space.used(Math.max(trimMark, checkpoint?.limit ?? 0));
+      isShort = withOlder > this.retainedMax && history < this.historyBytes;
+      isComplete = history >= (isShort ? HISTORY_MIN : this.historyBytes) && end <= pin;
     }
-    return { needed: needed.reverse(), isComplete };
+    return { needed: needed.reverse(), isComplete, isShort };
+  }
+
+  /** Checkpoints may follow each other directly while memory is low, so that there are no other changes. */
+  *#changesDuring({ covered, position }: PositionedSummary): Procedure<number> {
+    const { client, playback } = this.#context;
+    const sections = [...(yield* sectionsOf(client, playback.loader, position)).values()];
+    const all = client.space.used(covered) - client.space.used(position) - client.memory.usage.step;
+    return Math.max(0, all - sections.reduce((sum, { bytes }) => sum + bytes, 0));
   }
 
   /** Trims below `position`, except for entries that an object or a running transaction needs. */

@@ -18,7 +18,7 @@ export const CHECKPOINT_COST_MUTANTS: readonly Mutant[] = [
   {
     what: 'the entries after the search for marks count as history',
     file: TRIMMER,
-    edits: [['[0, tail, false]', '[0, client.tail(), false]']],
+    edits: [['[0, tail, false,', '[0, client.tail(), false,']],
     seenBy: [UNFINISHED, 'during the search'],
   },
   {

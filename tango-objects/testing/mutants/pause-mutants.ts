@@ -17,13 +17,13 @@ export const PAUSE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a log in memory writes checkpoints as often as a store',
     file: SCHEDULE,
-    edits: [["place !== 'memory'", 'true']],
+    edits: [["log.place !== 'memory'", 'true']],
     seenBy: [RULES, 'a log in memory writes fewer'],
   },
   {
     what: 'a store waits for as much garbage as a log in memory',
     file: SCHEDULE,
-    edits: [["place !== 'memory'", 'false']],
+    edits: [["log.place !== 'memory'", 'false']],
     seenBy: [RULES, 'a store does not'],
   },
   {

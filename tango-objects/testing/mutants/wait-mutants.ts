@@ -58,7 +58,7 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'a read waits for an overdue checkpoint',
     file: 'runtime/objects/limits/backpressure',
-    edits: [['client.waitingReads > 0', 'false']],
+    edits: [['isOverdue() || client.waitingReads > 0', 'isOverdue()']],
     seenBy: [READS, 'an overdue checkpoint'],
   },
   {

@@ -7,7 +7,8 @@ export async function warningsOf(code: string, run: () => unknown): Promise<stri
   const collect = (warning: Error & { code?: string; detail?: string }): void => {
     if (warning.code === code) found.push(`${warning.message}\n${warning.detail ?? ''}`);
   };
-  await setImmediate();
+  // Node emits earlier warnings on the next tick. In a longer wait, a timer could warn without a listener.
+  await new Promise((resolve) => process.nextTick(resolve));
   const printers = process.listeners('warning');
   process.removeAllListeners('warning').on('warning', collect);
   try {
