@@ -10,13 +10,14 @@ import { settleThreads } from './log/settle-threads.ts';
 import type { Views } from './objects/views.ts';
 import type { TangoParts } from './tango-handle.ts';
 
-/** The time for operations other than changes and checkpoints. */
+/** The time for operations other than changes, checkpoints and incremental backups. */
 const DRAIN_MS = 5000;
 
 interface Connection {
   /** Whether the owner has closed or migrated the log, so that pending operations cannot complete. */
   hasLogEnded(): boolean;
   hasMultiStepCalls(): boolean;
+  backupProgress(): number;
 }
 
 /**
@@ -26,7 +27,7 @@ interface Connection {
 export async function drain(
   parts: TangoParts,
   views: Views,
-  { hasLogEnded, hasMultiStepCalls }: Connection,
+  { hasLogEnded, hasMultiStepCalls, backupProgress }: Connection,
 ): Promise<TangoError | undefined> {
   const { memory, host, owner } = parts;
   const { pending } = host.client;
@@ -50,9 +51,9 @@ export async function drain(
     !hasMultiStepCalls() &&
     (owner?.backend.isReadyToClose() ?? true);
   while (!hasLogEnded()) {
-    const beats = memory.views.checkpointBeats();
+    const [beats, progress] = [memory.views.checkpointBeats(), backupProgress()];
     if (await host.drained(DRAIN_MS, isDone)) break;
-    if (!isSettled) continue;
+    if (!isSettled || progress !== backupProgress()) continue;
     // While the disk rejects writes, a change that waits for the disk may never end.
     if (sequencer.rejectReason() !== 0 || isDiscarded(parts)) break;
     // Do not cut off a store's checkpoint whose thread is running: its parts would only fill the file.

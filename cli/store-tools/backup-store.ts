@@ -1,17 +1,11 @@
 /** `tangolog backup`: copies a store, whether it is open or not, into a new store. */
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import { reportReads } from '../../runtime/read-only-log.ts';
-import { inNewDirectory } from '../../runtime/store/backup.ts';
-import { type Ownership, ownershipOfCopy } from '../../runtime/store/files/file-ownership.ts';
+import { writeNewStore } from '../../runtime/store/backup.ts';
+import { ownershipOfCopy } from '../../runtime/store/files/file-ownership.ts';
 import { type OpenFile, STORE_NAME } from '../../runtime/store/files/file-system.ts';
-import {
-  installStore,
-  NEW_NAME,
-  removeTemporaryStore,
-} from '../../runtime/store/format/store-file.ts';
 import type { StoreContents } from '../../runtime/store/format/store-scanner.ts';
-import { checkHasNoStore } from '../../runtime/store/locks/store-directory.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 
 /**
@@ -37,31 +31,4 @@ export async function backUpState(directory: string, to: string): Promise<void> 
   const { open } = await import('../../tango-objects/tango.ts');
   await using tango = await open({ directory, readOnly: true });
   await tango.backup(to, { history: false });
-}
-
-/**
- * Calls `write` with an empty file, and then installs that file as the store of the directory `to`. If it
- * fails, it leaves no store there. Rejects with ERR_INVALID_ARGUMENT if `to` already contains a store,
- * ERR_LOCKED if `to` is in use, or ERR_DISK_FULL.
- */
-export async function writeNewStore<T>(
-  to: string,
-  write: (file: OpenFile) => Promise<T>,
-  ownership?: Ownership,
-  sourceDirectory?: string,
-): Promise<T> {
-  // Check BEFORE locking, which writes to the directory: the arguments may be swapped or equal.
-  checkHasNoStore(resolve(to));
-  return await inNewDirectory(to, sourceDirectory, async ({ folder }) => {
-    const file = folder.create(NEW_NAME, ownership);
-    try {
-      const result = await write(file);
-      file.sync();
-      installStore(folder);
-      return result;
-    } finally {
-      file.close();
-      removeTemporaryStore(folder);
-    }
-  });
 }

@@ -130,11 +130,19 @@ const POSITIONS_PER_SLICE = 4096;
  * runs backwards and reads those positions last, when their state is most up to date. A backup or a
  * migration compares counts to detect a concurrent trim.
  */
-export function* countTrimmed(client: LogAccess, from: Position, to: Position): Procedure<number> {
+export function* countTrimmed(
+  client: LogAccess,
+  from: Position,
+  to: Position,
+  visit?: (trimmed: Position) => void,
+): Procedure<number> {
   const reader = new PositionReader(client);
   let count = 0;
   for (let position = to - 1; position >= from; position--) {
-    if (isTrimmed(reader, position)) count++;
+    if (isTrimmed(reader, position)) {
+      count++;
+      visit?.(position);
+    }
     if ((to - position) % POSITIONS_PER_SLICE === 0) yield* pause(0);
   }
   return count;

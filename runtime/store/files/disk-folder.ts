@@ -28,7 +28,7 @@ export type SystemCalls = Pick<typeof fs, `${Call | 'ftruncate' | 'write'}Sync`>
 
 /** Node rejects reads and writes of 2 GiB or more. */
 const CALL_BYTES_MAX = 2 ** 30;
-const UNSYNCABLE_CODES = ['EACCES', 'EPERM', 'EROFS', 'ENOTSUP', 'ENOSYS', 'EBADF'];
+export const UNSYNCABLE_CODES = ['EACCES', 'EPERM', 'EROFS', 'ENOTSUP', 'ENOSYS', 'EBADF'];
 /** See fileCheck(). */
 const CHECKS_PER_STAT = 64;
 

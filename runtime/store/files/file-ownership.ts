@@ -1,5 +1,6 @@
 /** Derives the owner and mode of a store's new files, and of its copies, from `log`. */
 import { fchmodSync, fchownSync, fstatSync, statSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
 import { probeSystemCalls } from './system-call-filter.ts';
 
 export interface Ownership {
@@ -41,6 +42,17 @@ export function copyOwnership(descriptor: number, { uid, gid, mode }: Ownership)
   const withheld = hasGroup ? 0 : GROUP_BITS & ~((mode & OTHER_BITS) << 3);
   const wanted = mode & PERMISSION_BITS & ~withheld;
   if ((current.mode & PERMISSION_BITS) !== wanted) ifAllowed(() => fchmodSync(descriptor, wanted));
+}
+
+/** Like copyOwnership(), but async, for a file with PRIVATE_MODE and a result of ownershipOfCopy(). */
+export async function shareWithGroup(file: FileHandle, { gid, mode }: Ownership): Promise<void> {
+  if (mode === PRIVATE_MODE) return;
+  const hasGroup = (await file.stat()).gid === gid;
+  if (!hasGroup && probeSystemCalls('fchown') === 'fatal') return;
+  // If either call fails, the file remains private.
+  await Promise.resolve(hasGroup || file.chown(SAME_OWNER, gid))
+    .then(() => file.chmod(mode))
+    .catch(() => {});
 }
 
 function tryChown(descriptor: number, uid: number, gid: number): boolean {

@@ -42,8 +42,12 @@ export function checkHasStore(directory: string): void {
 
 /** Throws ERR_INVALID_ARGUMENT if the directory has a store. */
 export function checkHasNoStore(path: string): void {
+  if (hasStore(path)) throw hasStoreError(path);
+}
+
+export function hasStoreError(path: string): TangoError {
   const text = 'the directory already contains a store; choose an empty directory';
-  if (hasStore(path)) throw directoryError(path, new Error(text));
+  return directoryError(path, new Error(text));
 }
 
 /**

@@ -5,13 +5,13 @@ import { FIRST_OBJECT_ID } from '../../../../runtime/objects/base/checkpoint-ind
 import type { BatchRecord } from '../../../../runtime/objects/records/record.ts';
 import { encodeBatch } from '../../../../runtime/objects/records/record-writer.ts';
 import { checkOpenOptions } from '../../../../runtime/options/open-options.ts';
+import { writeNewStore } from '../../../../runtime/store/backup.ts';
 import { TolerantFile } from '../../../../runtime/store/files/tolerant-file.ts';
 import { Absent } from '../../../../runtime/store/format/batch.ts';
 import { BatchWriter } from '../../../../runtime/store/format/batch-writer.ts';
 import { encodeShape, shapeOf } from '../../../../runtime/store/format/store-shape.ts';
 import { EntryKind, streamHeaderWords } from '../../../../shared-memory/entry-layout.ts';
 import { linkIntoStream } from '../../../../shared-memory/stream-header.ts';
-import { writeNewStore } from '../../backup-store.ts';
 import { findBatches } from '../find-batches.ts';
 import { findShape } from '../lost-header.ts';
 import type { RecoveryReport } from '../recovery-report.ts';

@@ -1,0 +1,266 @@
+/** Mutants of the rules for incremental backups (protocol.md#incremental-backup). */
+import type { Mutant } from '../../../runtime/testing/simulation/mutant-copy.ts';
+
+const STEP = 'runtime/store/incremental/incremental-backup';
+const FOLDER = 'runtime/store/incremental/backup-folder';
+const FILE = 'runtime/store/incremental/backup-file';
+const RESTORE = 'runtime/store/incremental/restore';
+
+type Row = readonly [what: string, file: string, from: string, to: string, words: string];
+
+/** The mutants, by the test file that catches them. `words` selects the test. */
+const ROWS: Readonly<Record<string, readonly Row[]>> = {
+  steps: [
+    ['writes a file while idle', STEP, '&& !hasNewTrims', '&& false', 'while idle: memory'],
+    ['ignores a new trim of one position', STEP, '&& !hasNewTrims', '', 'stays removed: memory'],
+    ['restores a trimmed entry', RESTORE, '[...step.trimmed]', '[]', 'stays removed: disk'],
+    [
+      'misses a trim by another process',
+      'runtime/store/processes/store-follower',
+      'this.#client.counters.add(',
+      'void (',
+      'stays removed: shared',
+    ],
+    [
+      'does not flush',
+      STEP,
+      'untilDurableOrRejected)(client, tail)',
+      'untilDurableOrRejected)(client, 0)',
+      'flushes',
+    ],
+    [
+      'copies entries that are not durable',
+      STEP,
+      'Math.min(tail, durableTail(client))',
+      'tail',
+      'flushes',
+    ],
+    ['ignores a trim during the copy', STEP, 'found?.trimmed !== count', '!found', 'overtakes'],
+    [
+      'does not delay automatic trims',
+      STEP,
+      'history.hold(position)',
+      'history.hold(1e15)',
+      'automatic trims',
+    ],
+    ['hides lost changes', STEP, 'trimMark !== parent?.trimMark', 'false', 'records once'],
+    [
+      'records lost changes again and again',
+      STEP,
+      'trimMark !== parent?.trimMark',
+      'true',
+      'records once',
+    ],
+    ['merges the newest files', FOLDER, 'chain.splice(0, SPARED_FILES)', '', 'merges small'],
+    ['merges a full copy', FOLDER, ' && first > trimMark', '', 'merges small'],
+    ['merges large files', FOLDER, ' && bytes <= MERGED_BYTES_MAX', '', 'does not merge'],
+    ['merges a damaged file', FOLDER, '.last === undefined)', '.last === null)', 'does not merge'],
+    ['trusts a time in the future', FOLDER, '(recent < 0 || i < recent)', 'true', 'wrong clock'],
+    ['removes a file that a state needs', FOLDER, 'file.end <= needed', 'true', 'wrong clock'],
+    [
+      'removes the temporary file of a writer',
+      FOLDER,
+      'nowMs - TEMPORARY_MS_MAX',
+      'Infinity',
+      'temporary file',
+    ],
+    ['is readable by all users', FOLDER, 'ownership ? PRIVATE_MODE : 0o666', '0o666', 'as private'],
+    [
+      'creates a directory that has vanished',
+      STEP,
+      'create(this.#last === undefined)',
+      'create(true)',
+      'vanished',
+    ],
+    ['skips the files of a later version', FILE, '(?!1$)', 'x', 'later version'],
+  ],
+  'other-logs': [
+    [
+      'continues a longer log',
+      STEP,
+      'if (client.tail() < newest.end)',
+      'if (client.tail() < newest.end) return { folder }; if (false)',
+      'is empty',
+    ],
+    [
+      'takes any trimmed log for its own',
+      STEP,
+      '!isOwn || found?.trimmed === 0',
+      'isOwn && found?.trimmed === 0',
+      'been trimmed',
+    ],
+    [
+      'compares only the last entries of another source',
+      STEP,
+      'isOwn ? this.#comparable',
+      'true ? this.#comparable',
+      'last entries',
+    ],
+    [
+      'takes a store that has diverged for its own',
+      STEP,
+      '!isOwn || found?.trimmed === 0',
+      '!isOwn',
+      'rolled back',
+    ],
+    [
+      'prefers an older folder',
+      FOLDER,
+      'b.number - a.number',
+      'a.number - b.number',
+      'rolled back',
+    ],
+    [
+      'trusts a folder that it has written before',
+      STEP,
+      '!isOwn || found?.trimmed === 0',
+      '!isOwn && !known',
+      'a twin',
+    ],
+    [
+      'leaves its folder after a trim',
+      STEP,
+      '!isOwn || found?.trimmed === 0',
+      'true',
+      'stays in its folder after a trim',
+    ],
+    ['leaves its folder after a restore', FILE, 'position >= end', 'false', 'or a restore'],
+    [
+      'continues the files of another source',
+      STEP,
+      'newest.source === this.#source && folder',
+      'folder',
+      'or a restore',
+    ],
+    [
+      'names the folders of all logs alike',
+      STEP,
+      'this.#source || randomBelow(ID_END)',
+      '1',
+      'another machine',
+    ],
+    ['chooses among several logs', RESTORE, 'folders.length > 1', 'false', 'another machine'],
+  ],
+  damage: [
+    ['does not verify the records', FILE, '.verifiedAt(0)', '.headerAt(0)', 'a damaged file at'],
+    ['does not verify the earlier files', RESTORE, 'chain.slice(1)', '[]', 'a truncated file at'],
+    [
+      'restores across a gap',
+      RESTORE,
+      'chain[chain.length - 1].first <= step.trimMark',
+      'true',
+      'a missing file at',
+    ],
+    [
+      'does not note the damage after a state',
+      RESTORE,
+      'step?.end !== file.end',
+      'false',
+      'a truncated file at',
+    ],
+    [
+      'does not note the gap after a state',
+      RESTORE,
+      'next.first === next.trimMark',
+      'true',
+      'a missing file at',
+    ],
+    ['accepts any gap', RESTORE, '> LOST_MS_MAX', '> Infinity', '60 seconds'],
+    ['fails at an unreadable sector', FILE, "error.code !== 'EIO'", 'true', 'unreadable'],
+    ['links files by their positions alone', FOLDER, 'one.after === before && ', '', 'diverged'],
+    ['trusts the name of a file', FILE, 'isLast && step.time !== file.time', 'false', 'diverged'],
+    [
+      'continues a chain with a gap',
+      STEP,
+      ' && folder.complete().at(-1) === newest',
+      '',
+      'repairs',
+    ],
+    ['continues a truncated file', FOLDER, 'stats?.size !== file.bytes', 'false', 'repairs'],
+    [
+      'lets the last complete state expire',
+      FOLDER,
+      'const complete = this.complete()',
+      'const complete = this.files',
+      'never expires',
+    ],
+    [
+      'fails if a file expires during a restore',
+      RESTORE,
+      '!isMissing || ',
+      'true || ',
+      'starts again',
+    ],
+    ['installs an incomplete store', RESTORE, 'mark !== end', 'false', 'during the restore'],
+  ],
+  'power-failures': [
+    ['does not sync a file', FOLDER, 'handle.datasync()', 'handle.stat()', 'a power failure'],
+    ['does not sync a rename', FOLDER, 'await this.sync();', '', 'a power failure'],
+    [
+      'does not sync new folders',
+      FOLDER,
+      'await this.sync(dirname(path));',
+      ';',
+      'a power failure',
+    ],
+    ['does not merge the files before a full copy', FOLDER, 'isBelow || ', '', 'a power failure'],
+    [
+      'removes files before it has merged them',
+      FOLDER,
+      'await this.read(file, {',
+      'await this.read(file, { isWanted: () => !!fs.unlink(this.pathOf(file)),',
+      'a power failure',
+    ],
+    ['relies on the rename of a dead writer', STEP, 'await folder.sync();', '', 'after EIO'],
+    [
+      'removes no files from a full target',
+      STEP,
+      'await folder.expire(',
+      'if (this.#last.file !== parent) await folder.expire(',
+      'a full target',
+    ],
+  ],
+  'slow-targets': [
+    [
+      'blocks on its target',
+      STEP,
+      'directory.names.includes(STORE_NAME)',
+      "(await import('node:fs')).existsSync(join(this.#path, STORE_NAME))",
+      'no blocking call',
+    ],
+    [
+      'holds the log',
+      STEP,
+      'const { history } =',
+      'const { holds: history } =',
+      'delays no change',
+    ],
+    ['queues a step for each call', STEP, 'this.#next ??=', 'this.#next =', 'share the next'],
+    ['uses the shortest keepMs', STEP, 'this.#next ? this.#keepMs : 0', '0', 'share the next'],
+    [
+      'is cut off by close()',
+      'runtime/drain',
+      ' || progress !== backupProgress()',
+      '',
+      'close() waits',
+    ],
+    [
+      'pins the log while it is stalled',
+      STEP,
+      'wakeAfter(PIN_MS_MAX,',
+      'wakeAfter(1e9,',
+      'close() waits',
+    ],
+  ],
+};
+
+export const BACKUP_MUTANTS: readonly Mutant[] = Object.entries(ROWS).flatMap(([test, rows]) =>
+  rows.map(
+    ([what, file, from, to, words]): Mutant => ({
+      what: `an incremental backup ${what}`,
+      file,
+      edits: [[from, to]],
+      seenBy: [`tango-objects/testing/backups/${test}`, words],
+    }),
+  ),
+);
