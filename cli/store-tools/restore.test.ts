@@ -26,7 +26,10 @@ async function restored(backup: string, ...args: string[]) {
 
 test('lists the times of a backup of version 1, and restores its steps', async () => {
   const { out } = await run('restore', SAMPLE);
-  assert.match(out, /^\S+log-\w{8}-1: 2027-01-01T00:00:01.000Z to 2027-01-01T00:00:23.000Z\n$/);
+  assert.match(
+    out,
+    /^\S+log-\w{8}-1: 2027-01-01T00:00:01.000Z to 2027-01-01T00:00:23.000Z, position 27\n$/,
+  );
   for (const n of [1, 3, 5, 21]) {
     const result = await restored(
       SAMPLE,
@@ -67,6 +70,7 @@ test('notes a truncated file, and rejects bad arguments without creating a store
       1,
       /^ERR_INVALID_ARGUMENT: .*no state for that time/,
     ],
+    [[backup, '--at', '2027-01-01T00:00:05Z'], 2, /--at needs/],
     [[temporaryDirectory(), to], 1, /^ERR_NO_STORE/],
     [[filesIn(backup)[0], to], 1, /^ERR_INVALID_ARGUMENT: .*is a file/],
   ] as const) {

@@ -15,13 +15,14 @@ import type { EntryReader } from '../../shared-memory/entry-reader.ts';
 import { SlotOutcome } from '../../shared-memory/slots-layout.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
-import { type Procedure, pause } from './procedure.ts';
+import { pause } from './procedure.ts';
 
 /**
  * 'undecided' means unwritten in the last replica, or trimmed on only some replicas. readPosition() in
  * read.ts decides such a position.
  */
 export type PositionState = 'entry' | 'junk' | 'trimmed' | 'undecided';
+export type Range = [first: Position, end: Position];
 
 export class PositionReader {
   readonly #client: LogAccess;
@@ -128,22 +129,17 @@ const POSITIONS_PER_SLICE = 4096;
 /**
  * Counts the trimmed positions in [from, to). Applications mostly trim their oldest entries, so the scan
  * runs backwards and reads those positions last, when their state is most up to date. A backup or a
- * migration compares counts to detect a concurrent trim.
+ * migration compares counts to detect a concurrent trim. `into` receives the trimmed ranges, highest first.
  */
-export function* countTrimmed(
-  client: LogAccess,
-  from: Position,
-  to: Position,
-  visit?: (trimmed: Position) => void,
-): Procedure<number> {
+export function* countTrimmed(client: LogAccess, from: Position, to: Position, into?: Range[]) {
   const reader = new PositionReader(client);
   let count = 0;
   for (let position = to - 1; position >= from; position--) {
-    if (isTrimmed(reader, position)) {
-      count++;
-      visit?.(position);
-    }
     if ((to - position) % POSITIONS_PER_SLICE === 0) yield* pause(0);
+    if (!isTrimmed(reader, position)) continue;
+    count++;
+    if (into?.at(-1)?.[0] === position + 1) into.at(-1)![0]--;
+    else into?.push([position, position + 1]);
   }
   return count;
 }

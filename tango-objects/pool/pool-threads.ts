@@ -6,7 +6,7 @@ import { commonJsEntry, requirePackage } from '../../actors/start-thread.ts';
 import { abortedError, invalid } from '../../common/arguments.ts';
 import { isError } from '../../common/sandbox.ts';
 import { stackOf, TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
-import { whenAborted } from '../../runtime/log/abort.ts';
+import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { inRootContext, queueMicrotask } from '../../shared-memory/real-time.ts';
 import type { CheckedPool } from './pool-options.ts';
@@ -17,6 +17,8 @@ import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './tas
  * close() must still resolve.
  */
 const LOAD_MS_MAX = 10_000;
+/** A terminated thread runs no more code, but cannot exit while it has a call on a stalled mount. */
+const EXIT_MS_MAX = 10_000;
 /**
  * How long running tasks get to return when the pool closes, after their jobs were aborted
  * (docs/reference/jobs.md).
@@ -176,7 +178,7 @@ export class PoolThreads {
         hasTimedOut = !(await this.#onceLoaded(this.#allThreads));
         await Promise.all(this.#pendingExits);
       }
-      await this.#piscina.destroy();
+      await Promise.race([this.#piscina.destroy(), Promise.all(this.#pendingExits)]);
     } while (this.#pendingExits.size > 0 || this.#piscina.threads.length > 0);
     // piscina never destroys its async resource, which Jest would report as an open handle.
     this.#piscina.emitDestroy();
@@ -194,7 +196,9 @@ export class PoolThreads {
   #onThreadDestroyed(id: number): void {
     const worker = this.#piscina.threads.find(({ threadId }) => threadId === id);
     if (worker !== undefined && id >= 0) {
-      const exited = new Promise<void>((resolve) => worker.once('exit', () => resolve()));
+      const exited = new Promise<void>((resolve) => {
+        worker.once('exit', wakeAfter(EXIT_MS_MAX, resolve)).once('exit', () => resolve());
+      });
       this.#pendingExits.add(exited);
       void exited.then(() => this.#pendingExits.delete(exited));
     }

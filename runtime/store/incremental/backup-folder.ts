@@ -31,10 +31,10 @@ const FOLDER_NAME = /^log-[0-9a-f]{8}-(\d+)$/;
 const TEMPORARY_NAME = /^[0-9a-f]{32}\.tmp$/;
 /** A temporary file that has not been written for this long was left by a killed process. */
 const TEMPORARY_MS_MAX = 60_000;
-/** At one step per second, merging this many files leaves about 340 files per day. */
-const MERGED_FILES = 256;
-/** Larger files are not merged, so a merge does not copy a checkpoint again. */
-const MERGED_BYTES_MAX = 2 ** 20;
+/** A run is merged at either size. At one small step per second, that leaves about 340 files per day. */
+const [MERGED_FILES, MERGED_BYTES] = [256, 2 ** 26];
+/** Larger steps are not merged, so a merge does not copy a large checkpoint again. */
+const MERGED_STEP_BYTES_MAX = 2 ** 23;
 /** The newest files are not merged, because another writer may be about to continue one of them. */
 const SPARED_FILES = 16;
 
@@ -48,20 +48,15 @@ export class BackupFolder {
   readonly names: readonly string[];
   readonly #context: FolderContext;
   /** The files that have positions, by their end. The longest range is first. */
-  readonly #byEnd = new Map<number, BackupFile[]>();
+  readonly #byEnd: Partial<Record<number, BackupFile[]>> = {};
 
   private constructor(path: string, names: readonly string[], context: FolderContext) {
     [this.path, this.names, this.#context] = [path, names, context];
     this.number = Number(/-(\d+)$/.exec(path)?.[1] ?? 0);
     this.files = names.map(parseName).filter((file) => file !== undefined);
     this.files.sort((a, b) => a.end - b.end || a.time - b.time);
-    for (const file of this.files.filter(({ first, end }) => first < end)) {
-      const others = this.#byEnd.get(file.end);
-      this.#byEnd.set(
-        file.end,
-        others ? [...others, file].sort((a, b) => a.first - b.first) : [file],
-      );
-    }
+    for (const file of this.files.toSorted((a, b) => a.first - b.first))
+      if (file.first < file.end) (this.#byEnd[file.end] ??= []).push(file);
     context.onProgress?.();
   }
 
@@ -152,28 +147,36 @@ export class BackupFolder {
     }
   }
 
-  /** Concatenates each complete run of small files that lead to the newest file. */
+  /** Concatenates each complete run of small files that all of the newest files continue. */
   async merge(ownership: Ownership | undefined): Promise<void> {
-    const chain = this.files.slice(-1);
-    for (const file of this.files.slice(0, -1).reverse()) {
-      const child = chain[chain.length - 1];
+    const [chain, used] = [[] as BackupFile[], new Set<BackupFile>()];
+    const wanted = new Set(this.files.slice(-SPARED_FILES - 1));
+    for (const file of this.files.toReversed()) {
       // A full copy needs no parent, and follows any file that ends below it.
-      const isBelow = child.first === child.trimMark && file.end < child.first;
-      if (isBelow || file === this.#parentOf(child)) chain.push(file);
+      const { first = 0, trimMark } = chain.at(-1) ?? {};
+      if (!wanted.delete(file) && !(!wanted.size && first === trimMark && file.end < first))
+        continue;
+      if (wanted.size === 0) chain.push(file);
+      const parent = this.#parentOf(file);
+      if (parent !== undefined) wanted.add(parent);
+      used.add(file);
     }
-    chain.splice(0, SPARED_FILES);
     for (let start = 0, end = 0; start < chain.length; start = ++end) {
       while (end < chain.length && isMergeable(chain[end])) end++;
       const run = chain.slice(start, end).reverse();
-      if (run.length < (start === 0 ? MERGED_FILES : 2)) continue;
+      const bytes = run.reduce((sum, file) => sum + file.bytes, 0);
+      if (run.length < (start === 0 && bytes < MERGED_BYTES ? MERGED_FILES : 2)) continue;
       const merged = await this.add(ownership, async (visit) => {
         for (const file of run)
           if ((await this.read(file, { visit })).last === undefined) return undefined;
-        const [{ first, before }, bytes] = [run[0], run.reduce((sum, file) => sum + file.bytes, 0)];
+        const { first, before } = run[0];
         return { ...chain[start], first, before, steps: run.length, bytes };
       }).catch(ignoreMissing);
-      // Remove the files only AFTER their replacement is durable.
-      if (merged !== undefined) for (const file of run) await this.#remove(this.pathOf(file));
+      if (merged === undefined) continue;
+      // Remove the files only AFTER their replacement is durable, and with them the dead ends among them.
+      const isWithin = ({ first }: BackupFile) => first >= merged.first && first < merged.end;
+      for (const file of this.files.filter((one) => isWithin(one) && isMergeable(one)))
+        if (run.includes(file) || !used.has(file)) await this.#remove(this.pathOf(file));
     }
   }
 
@@ -203,7 +206,7 @@ export class BackupFolder {
 
   /** Returns the file that `file` continues. */
   #parentOf({ first, before }: BackupFile): BackupFile | undefined {
-    return this.#byEnd.get(first)?.find((one) => one.after === before && !this.#isDamaged(one));
+    return this.#byEnd[first]?.find((one) => one.after === before && !this.#isDamaged(one));
   }
 
   #isDamaged(file: BackupFile): boolean {
@@ -221,7 +224,7 @@ export class BackupFolder {
 
 /** A full copy is not merged, so that the files before it can expire. */
 function isMergeable({ steps, bytes, first, trimMark }: BackupFile): boolean {
-  return steps === 1 && bytes <= MERGED_BYTES_MAX && first > trimMark;
+  return steps === 1 && bytes <= MERGED_STEP_BYTES_MAX && first > trimMark;
 }
 
 /** Node's recursive mkdir hangs where directories cannot be created, as in `/proc`. */

@@ -15,7 +15,7 @@ import { wakeAfter } from '../../log/abort.ts';
 import { durableTail, untilDurable, untilDurableOrRejected } from '../../log/durable-results.ts';
 import type { LogClient } from '../../log/log-client.ts';
 import type { Position } from '../../log/log-entry.ts';
-import { countTrimmed } from '../../log/position-reader.ts';
+import { countTrimmed, type Range } from '../../log/position-reader.ts';
 import { pause } from '../../log/procedure.ts';
 import { readPosition } from '../../log/read.ts';
 import { type BackupSource, unlessOvertaken } from '../backup.ts';
@@ -47,10 +47,10 @@ export class IncrementalBackup {
   #running: Promise<unknown> = Promise.resolve();
   #next: Promise<Position> | undefined;
   #keepMs = 0;
-  /** The folder, its newest file and the number of trims after the last step. */
+  /** The folder, its newest file and `#trimmed.trims` after the last step. */
   #last: { readonly path: string; readonly file: BackupFile; readonly trims?: number } | undefined;
-  /** See StepHeader.trimmed. The ranges were found after `trims` trims of any kind in this process. */
-  #trimmed = { trims: -1, ranges: [] as [Position, Position][] };
+  /** See StepHeader.trimmed. `trims` is a number that every trim of any kind increases. */
+  #trimmed = { trims: -1, ranges: [] as Range[] };
   #unpin = (): void => {};
 
   /** @param name Distinguishes a log in memory from all others. */
@@ -60,7 +60,9 @@ export class IncrementalBackup {
     this.#context = { damaged: new Set(), onProgress };
     const file =
       capabilities.hasDurableMark && fstatSync(sharedFile.descriptor(), { bigint: true });
-    this.#source = capabilities.isRemote ? 0 : crc32(file ? `${sharedFile.id} ${file.ino}` : name);
+    // A copy of the store has its id, and may reuse its inode number.
+    const identity = file ? `${sharedFile.id} ${file.ino} ${file.birthtimeNs}` : name;
+    this.#source = capabilities.isRemote ? 0 : crc32(identity);
   }
 
   /** Resolves to the end of the backup (exclusive). All calls during one step share the next step. */
@@ -174,10 +176,17 @@ export class IncrementalBackup {
 
   *#chooseRange(parent: BackupFile | undefined) {
     const { client, recordLoss } = this.#log;
-    const { sequencer } = client.memory;
+    const { sequencer, sharedFile, capabilities, counters } = client.memory;
     this.#pin(Math.max(parent?.end ?? 0, sequencer.trimMark()));
-    const trims = client.memory.counters.sum().trims;
-    if (trims !== this.#trimmed.trims) this.#trimmed = { trims, ranges: yield* findTrims(client) };
+    const trims = counters.sum().trims + sharedFile.trimsBatch();
+    if (trims !== this.#trimmed.trims) {
+      // Another thread may have noted a trim of another process, but not yet applied it.
+      if (client.upstream !== undefined) yield* client.upstream.sync();
+      const end = capabilities.hasDurableMark ? sharedFile.trimsEnd() : client.tail();
+      const ranges: Range[] = [];
+      yield* countTrimmed(client, sequencer.trimMark(), end, ranges);
+      this.#trimmed = { trims, ranges };
+    }
     // Read the trim mark BEFORE fetching entries, so that the range has the checkpoint above it.
     const trimMark = Math.max(parent?.trimMark ?? 0, sequencer.trimMark());
     const first = Math.max(parent?.end ?? 0, trimMark);
@@ -238,18 +247,6 @@ async function startOfState(folder: BackupFolder, chain: readonly BackupFile[]) 
       batch && (before = withEntries(before, bytes, shape, trimMark)),
   });
   return { first: trimMark, before };
-}
-
-/** Returns the ranges of trimmed positions above the trim mark, the highest first. */
-function* findTrims(client: LogClient) {
-  const { sequencer, sharedFile, capabilities } = client.memory;
-  const ranges: [Position, Position][] = [];
-  const end = capabilities.hasDurableMark ? sharedFile.trimsEnd() : client.tail();
-  yield* countTrimmed(client, sequencer.trimMark(), end, (position) => {
-    if (ranges.at(-1)?.[0] === position + 1) ranges.at(-1)![0]--;
-    else ranges.push([position, position + 1]);
-  });
-  return ranges;
 }
 
 /** Fills the batch with at least one position, unless the range is empty. */

@@ -73,9 +73,9 @@ async function tryRestore(directory: string, to: string | undefined, atMs: numbe
 }
 
 function describe(folder: BackupFolder): string {
-  const times = folder.complete().map(({ time }) => time);
-  const range = times.length > 0 && `${isoTime(times[0])} to ${isoTime(times.at(-1)!)}`;
-  return `${folder.path}: ${range || 'no complete state'}`;
+  const [all, last] = [folder.complete(), folder.complete().at(-1)];
+  const range = last && `${isoTime(all[0].time)} to ${isoTime(last.time)}, position ${last.end}`;
+  return `${folder.path}: ${range ?? 'no complete state'}`;
 }
 
 /**

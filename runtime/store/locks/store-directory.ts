@@ -82,7 +82,8 @@ export function directoryError(path: string, cause: unknown): TangoError {
   const isFile = code === 'EEXIST' || code === 'ENOTDIR';
   const advice = isFile ? '; the path or one of its parents is a file, so choose another path' : '';
   const text = `the directory cannot be used for a store: directory=${path}: ${message}${advice}`;
-  return new TangoError('ERR_INVALID_ARGUMENT', text, { cause });
+  const remedy = code === 'ENOENT' ? '; check that it exists, and that its volume is mounted' : '';
+  return new TangoError('ERR_INVALID_ARGUMENT', text + remedy, { cause });
 }
 
 /** How long to wait while other processes make progress, or migrate the store. */

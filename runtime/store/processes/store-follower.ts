@@ -11,7 +11,6 @@
  * follower continues at its tail.
  */
 import { STREAMS_PER_ENTRY_MAX } from '../../../actors/config.ts';
-import { Counter } from '../../../actors/thread-counters.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { assert } from '../../../shared-memory/assert.ts';
 import * as layout from '../../../shared-memory/entry-layout.ts';
@@ -143,7 +142,6 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
     // Readers of the file consult its trim records, so there is no need to change the replicas.
     sharedFile.recordTrims(batch.number, batch.first);
     this.#evictBelow(position + 1);
-    this.#client.counters.add(Counter.TRIMS);
   }
 
   // The methods of BatchVisitor.

@@ -136,6 +136,19 @@ test('a store that was rolled back in place gets a new folder, and stays in it',
   }
 });
 
+test('a replacement from a template gets a new folder, even with the same inode number', async () => {
+  const [directory, backup] = [temporaryDirectory(), temporaryDirectory()];
+  await withLog({ directory }, async () => {});
+  const template = fs.readFileSync(join(directory, 'log'));
+  await withLog({ directory }, (tango) => steps(tango, backup, 1, 3));
+  fs.rmSync(join(directory, 'log'));
+  fs.writeFileSync(join(directory, 'log'), template);
+  await withLog({ directory }, async (tango) => {
+    await REPLACEMENTS['has grown and been trimmed'](tango);
+    await assertHarmless(tango, backup, filesIn(backup), 3);
+  });
+});
+
 test('a twin that has joined a folder leaves it once the logs differ', async () => {
   const backup = temporaryDirectory();
   await using good = await open();

@@ -1,6 +1,7 @@
 /** Tests incremental backups whose target is slow, or does not respond at all. */
+import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
-import { join } from 'node:path';
+import { extname, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import {
   codeAndOutcomeOf,
@@ -16,6 +17,7 @@ const logs = new OpenedLogs();
 const test = backupSuite(logs, 'incremental backups to slow targets');
 /** It exceeds the 5 seconds that close() gives other calls, and the 4 seconds of a pin. */
 const SLOW_MS = 5500;
+const EXTENSION = extname(import.meta.url);
 
 /** Stalls the next call of this name. Resolves once it has begun, to a function that lets it continue. */
 function stall(target: WatchedTarget, name: string): Promise<() => void> {
@@ -86,7 +88,7 @@ test('the calls during a step share the next step, and the longest keepMs', asyn
   assert.equal([listings, filesIn(target.path).length, await restored(target.path)], [1, 2, 5]);
 });
 
-test('close() waits for a slow step, but not for a stalled step, whose pin expires', async () => {
+test('close() waits for a slow step, but not for a stalled step or task', async () => {
   using slow = new WatchedTarget();
   using stuck = new WatchedTarget();
   const slowStep = async (): Promise<void> => {
@@ -117,7 +119,20 @@ test('close() waits for a slow step, but not for a stalled step, whose pin expir
     resume();
     await until('the step has removed its file', () => filesIn(stuck.path).length === 0);
   };
-  await Promise.all([slowStep(), stalledStep()]);
+  const stalledTask = async (): Promise<void> => {
+    const [tango, pipe] = [await logs.openOnDisk('commit'), join(temporaryDirectory(), 'pipe')];
+    const pool = tango.pool({ module: new URL(`./stalled-tasks${EXTENSION}`, import.meta.url) });
+    execFileSync('mkfifo', [pipe]);
+    const writer = fs.openSync(pipe, 'r+');
+    try {
+      const task = codeOf(pool.run('read', pipe));
+      await within(60_000, 'close() with a pool', tango.close());
+      assert.is(await task, 'ERR_CLOSED');
+    } finally {
+      fs.closeSync(writer);
+    }
+  };
+  await Promise.all([slowStep(), stalledStep(), process.platform !== 'win32' && stalledTask()]);
 });
 
 test.run();

@@ -2,6 +2,7 @@
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { nameOf } from '../../../runtime/store/incremental/backup-file.ts';
 import { restore } from '../../../runtime/store/incremental/restore.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango.ts';
@@ -149,7 +150,7 @@ test('does not merge a large step, or a damaged file', async () => {
   const map = await tango.map('map');
   for (const from of [1, 5]) {
     await steps(tango, backup, from, from + 3);
-    for (let i = 0; i < 20; i++) await map.set(i, 'x'.repeat(60_000));
+    for (let i = 0; i < 150; i++) map.setSync(i, 'x'.repeat(60_000));
   }
   const damaged = filesIn(backup)[6];
   fs.writeFileSync(damaged, fs.readFileSync(damaged).fill(7, fieldsOf(damaged).bytes - 4));
@@ -157,6 +158,42 @@ test('does not merge a large step, or a damaged file', async () => {
   const counts = filesIn(backup).map((file) => fieldsOf(file).steps);
   assert.equal(counts.slice(0, 7), [1, 3, 1, 1, 1, 1, 1]);
   assert.equal([fullCopiesIn(backup), await restored(backup)], [2, 26]);
+});
+
+test('merges fewer steps if they are large', async () => {
+  const [tango, backup] = [await logs.openWithThreads({ compaction: false }), temporaryDirectory()];
+  for (let n = 1; n <= 27; n++) {
+    for (let i = 0; i < 125 && n <= 11; i++) tango.log.appendSync(Buffer.alloc(60_000));
+    await steps(tango, backup, n);
+  }
+  assert.is(fieldsOf(filesIn(backup)[1]).steps, 9);
+});
+
+/** Copies the first file that continues `parent`, as if another writer had made it a millisecond earlier. */
+function forkAfter(parent: string): string {
+  const child = filesIn(dirname(dirname(parent))).find((one) => one > parent)!;
+  const fields = fieldsOf(child);
+  const fork = join(dirname(child), nameOf({ ...fields, time: fields.time - 1, after: 7 }));
+  fs.copyFileSync(child, fork);
+  return fork;
+}
+
+test('a merge removes the dead ends of other writers, but spares what they still continue', async () => {
+  const [tango, backup] = [await logs.openWithThreads(), temporaryDirectory()];
+  await steps(tango, backup, 1, 6);
+  const [, second, third] = filesIn(backup);
+  const deadEnd = forkAfter(second);
+  await tango.vacuum();
+  await steps(tango, backup, 7, 10);
+  // This file continues the third file, and is among the newest until step 26.
+  const { end: first, after: before } = fieldsOf(third);
+  const late = { ...fieldsOf(filesIn(backup).at(-1)!), first, before, after: 7, time: 1 };
+  fs.writeFileSync(join(dirname(third), nameOf(late)), '');
+  await steps(tango, backup, 11, 24);
+  assert.ok(fs.existsSync(third));
+  await steps(tango, backup, 25, 27);
+  assert.equal([deadEnd, third].map(fs.existsSync), [false, false]);
+  for (const n of [2, 3, 4, 27]) assert.is(await restored(backup, n * 1000), n);
 });
 
 test('removes what no state within keepMs needs, also with a wrong clock', async () => {

@@ -11,14 +11,23 @@ type Row = readonly [what: string, file: string, from: string, to: string, words
 /** The mutants, by the test file that catches them. `words` selects the test. */
 const ROWS: Readonly<Record<string, readonly Row[]>> = {
   steps: [
+    ['merges large steps without a limit', FOLDER, ' && bytes < MERGED_BYTES', '', 'merges fewer'],
+    ['retains dead ends', FOLDER, ' || !used.has(file)', '', 'dead ends'],
+    [
+      'merges a file that another writer continues',
+      FOLDER,
+      'wanted.add(parent)',
+      'file.time > 1 && wanted.add(parent)',
+      'dead ends',
+    ],
     ['writes a file while idle', STEP, '&& !hasNewTrims', '&& false', 'while idle: memory'],
     ['ignores a new trim of one position', STEP, '&& !hasNewTrims', '', 'stays removed: memory'],
     ['restores a trimmed entry', RESTORE, '[...step.trimmed]', '[]', 'stays removed: disk'],
     [
       'misses a trim by another process',
-      'runtime/store/processes/store-follower',
-      'this.#client.counters.add(',
-      'void (',
+      STEP,
+      ' + sharedFile.trimsBatch()',
+      '',
       'stays removed: shared',
     ],
     [
@@ -51,9 +60,9 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
       'true',
       'records once',
     ],
-    ['merges the newest files', FOLDER, 'chain.splice(0, SPARED_FILES)', '', 'merges small'],
+    ['merges the newest files', FOLDER, '-SPARED_FILES - 1', '-1', 'merges small'],
     ['merges a full copy', FOLDER, ' && first > trimMark', '', 'merges small'],
-    ['merges large files', FOLDER, ' && bytes <= MERGED_BYTES_MAX', '', 'does not merge'],
+    ['merges large files', FOLDER, ' && bytes <= MERGED_STEP_BYTES_MAX', '', 'does not merge'],
     ['merges a damaged file', FOLDER, '.last === undefined)', '.last === null)', 'does not merge'],
     ['trusts a time in the future', FOLDER, '(recent < 0 || i < recent)', 'true', 'wrong clock'],
     ['removes a file that a state needs', FOLDER, 'file.end <= needed', 'true', 'wrong clock'],
@@ -75,6 +84,13 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ['skips the files of a later version', FILE, '(?!1$)', 'x', 'later version'],
   ],
   'other-logs': [
+    [
+      'takes a copy of the store for the store',
+      STEP,
+      'crc32(identity)',
+      'crc32(file ? String(sharedFile.id) : name)',
+      'template',
+    ],
     [
       'continues a longer log',
       STEP,
@@ -203,7 +219,13 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
       ';',
       'a power failure',
     ],
-    ['does not merge the files before a full copy', FOLDER, 'isBelow || ', '', 'a power failure'],
+    [
+      'does not merge the files before a full copy',
+      FOLDER,
+      'file.end < first',
+      'false',
+      'a power failure',
+    ],
     [
       'removes files before it has merged them',
       FOLDER,
@@ -221,6 +243,13 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ],
   ],
   'slow-targets': [
+    [
+      'in a pool blocks close()',
+      'tango-objects/pool/pool-threads',
+      'wakeAfter(EXIT_MS_MAX,',
+      'wakeAfter(1e9,',
+      'close() waits',
+    ],
     [
       'blocks on its target',
       STEP,
