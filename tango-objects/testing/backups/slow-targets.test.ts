@@ -121,7 +121,9 @@ test('close() waits for a slow step, but not for a stalled step or task', async 
   };
   const stalledTask = async (): Promise<void> => {
     const [tango, pipe] = [await logs.openOnDisk('commit'), join(temporaryDirectory(), 'pipe')];
-    const pool = tango.pool({ module: new URL(`./stalled-tasks${EXTENSION}`, import.meta.url) });
+    const pool = tango.pool({
+      module: new URL(`./stalled-task-worker${EXTENSION}`, import.meta.url),
+    });
     execFileSync('mkfifo', [pipe]);
     const writer = fs.openSync(pipe, 'r+');
     try {

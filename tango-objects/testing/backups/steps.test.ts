@@ -146,7 +146,7 @@ test('merges small files, and retains every step', async () => {
 });
 
 test('does not merge a large step, or a damaged file', async () => {
-  const [tango, backup] = [await logs.openWithThreads(), temporaryDirectory()];
+  const [tango, backup] = [await logs.openWithThreads({ compaction: false }), temporaryDirectory()];
   const map = await tango.map('map');
   for (const from of [1, 5]) {
     await steps(tango, backup, from, from + 3);
