@@ -1,5 +1,5 @@
 /** Runs each example as a user would, and checks its output and exit code. */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,6 +7,7 @@ import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { open } from '../index.ts';
 
 /** Patterns that each example's output must match. */
 const LINES: Readonly<Record<string, readonly RegExp[]>> = {
@@ -89,7 +90,11 @@ if (IS_LONG) examples('job-queue resumes after it was killed', killAndResume);
 
 async function serveInProcesses(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'tangolog-service-'));
-  const primary = spawn(process.execPath, [pathOf('service'), directory, '0', '2']);
+  const [data, backup, restored] = ['data', 'backup', 'restored'].map((name) =>
+    join(directory, name),
+  );
+  const env = { ...process.env, BACKUP: backup };
+  const primary = spawn(process.execPath, [pathOf('service'), data, '0', '2'], { env });
   try {
     const signal = AbortSignal.timeout(120_000);
     let [output, errors] = ['', ''];
@@ -104,12 +109,19 @@ async function serveInProcesses(): Promise<void> {
     primary.kill('SIGTERM');
     assert.equal(await once(primary, 'close', { signal }), [0, null]);
     assert.is(errors, '');
+    execFileSync(process.execPath, [pathOf('../bench/tangolog'), 'restore', backup, restored]);
+    await using tango = await open({ directory: restored });
+    assert.equal([...(await tango.map('users')).keys()], ['ann']);
   } finally {
     primary.kill('SIGKILL');
     rmSync(directory, { recursive: true });
   }
 }
 
-if (IS_LONG) examples('service runs in two processes, and stops on SIGTERM', serveInProcesses);
+if (IS_LONG)
+  examples(
+    'service runs in two processes, stops on SIGTERM, and leaves a backup',
+    serveInProcesses,
+  );
 
 examples.run();

@@ -7,6 +7,7 @@
  *     pm2 start service.js -i 4 --kill-timeout 30000 -- DIRECTORY PORT   four processes under PM2
  *     node service.js DIRECTORY PORT                                     one process, which locks the store
  *
+ * With BACKUP=FOLDER, it adds its changes to an incremental backup every second (docs/operations/backups.md).
  * Without arguments, it runs in memory, sends itself some requests and exits.
  */
 import cluster from 'node:cluster';
@@ -19,6 +20,7 @@ import { attach, open, type Tango, type TangoHandle } from '../index.ts';
 
 const SESSION_MS = 3_600_000;
 const REQUESTS_PER_MINUTE = 100;
+const { BACKUP = '', NODE_APP_INSTANCE } = process.env;
 
 interface User {
   readonly score: number;
@@ -109,14 +111,29 @@ function startWorker(tango: Tango): Worker {
   });
 }
 
-/** Runs in the primary process of node:cluster, which only starts, replaces and stops the servers. */
-async function supervise(processes: number): Promise<void> {
+/** Makes a step of the backup every second, and a last step when the result is disposed. */
+function startBackup(tango: Tango): AsyncDisposable {
+  const step = () => tango.backup(BACKUP, { incremental: true });
+  const timer = setInterval(() => step().catch(console.error), 1000);
+  return {
+    async [Symbol.asyncDispose]() {
+      clearInterval(timer);
+      await step();
+    },
+  };
+}
+
+/** Runs in the primary process of node:cluster, which starts, replaces and stops the servers. */
+async function supervise(directory: string, processes: number): Promise<void> {
+  await using tango = BACKUP ? await open({ directory, processes: true }) : undefined;
+  await using _backup = tango && startBackup(tango);
   const replace = (): void => void cluster.fork();
   for (let i = 0; i < processes; i++) cluster.fork();
   cluster.on('exit', replace);
   await stopSignal();
   cluster.off('exit', replace);
-  for (const server of Object.values(cluster.workers ?? {})) server?.process.kill();
+  const servers = Object.values(cluster.workers ?? {}).map((server) => server!.process);
+  await Promise.all(servers.map((server) => server.kill() && once(server, 'exit')));
 }
 
 /** The listeners stay installed, so that a second signal does not interrupt the shutdown. */
@@ -127,6 +144,9 @@ function stopSignal(): Promise<unknown> {
 async function serve(directory?: string, port = '0'): Promise<void> {
   // The instances of PM2's cluster mode are node:cluster workers too.
   await using tango = await open({ directory, processes: cluster.isWorker });
+  // PM2 runs no code of ours in its primary process, so its first instance makes the backup.
+  const makesBackup = BACKUP && (cluster.isPrimary || NODE_APP_INSTANCE === '0');
+  await using _backup = makesBackup ? startBackup(tango) : undefined;
   const handleRequest = await createHandler(tango);
   // Every process adds the job at startup. It has a key, so it still runs only once per night.
   const nightly = await tango.jobs('nightly');
@@ -179,6 +199,6 @@ async function runDemo(base: string, tango: Tango, worker: Worker): Promise<void
 
 const [directory, port, processes] = process.argv.slice(2);
 if (!isMainThread) void runJobs(workerData as TangoHandle);
-else if (cluster.isPrimary && processes !== undefined) void supervise(Number(processes));
+else if (cluster.isPrimary && processes !== undefined) void supervise(directory, Number(processes));
 // The channel to the primary process would keep a node:cluster worker alive.
 else void serve(directory, port).then(() => cluster.isWorker && process.exit());

@@ -511,7 +511,7 @@ export class Tango extends RuntimeTango {
  * If `open()` fails, it leaves no threads or open files behind.
  *
  * @throws `ERR_INVALID_ARGUMENT` if an option is invalid (the message gives the valid range), or if
- *   `directory` cannot be accessed or, without `readOnly`, cannot be written.
+ *   `directory` cannot be accessed or, without `readOnly`, cannot be written or has an incremental backup.
  * @throws `ERR_NO_STORE` if there is no store, and `create` is false or `readOnly` is set.
  * @throws `ERR_OUT_OF_MEMORY` if memory cannot be allocated. The message names the option to lower.
  * @throws `ERR_LOCKED` if `directory` is already in use, unless every process sets `processes: true`.

@@ -6,7 +6,11 @@ import { TangoError } from '../../common/tango-error.ts';
 import { DiskFolder, makeFolder } from '../../runtime/store/files/disk-folder.ts';
 import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
 import { lockDirectory } from '../../runtime/store/locks/directory-lock.ts';
-import { directoryError, hasStore } from '../../runtime/store/locks/store-directory.ts';
+import {
+  checkIsNoBackup,
+  directoryError,
+  hasStore,
+} from '../../runtime/store/locks/store-directory.ts';
 import { clearLeftovers } from '../../runtime/store/unfinished-folders.ts';
 
 /** The subfolder in which the store is built. If an import is killed, the next import removes the folder. */
@@ -25,6 +29,7 @@ export async function createStore<T>(
 ): Promise<T> {
   const path = resolve(directory);
   checkEmpty(path);
+  checkIsNoBackup(path);
   const outermostCreated = makeDirectory(path);
   try {
     // A pipe may bring the export of a leftover, so only a successful import may remove that leftover.

@@ -1,13 +1,16 @@
-/** Tests `tangolog restore`. The tests of the backups themselves are in tango-objects/testing/backups/. */
+/** Tests the commands on incremental backups. The other tests are in tango-objects/testing/backups/. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
+import { until } from '../../shared-memory/testing/within.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { filesIn } from '../../tango-objects/testing/backups/backup-fixture.ts';
-import { run } from './testing/run-command.ts';
+import { CLI, run } from './testing/run-command.ts';
 
 const test = suite('tangolog restore');
 const ROOT = dirname(createRequire(import.meta.url).resolve('tangolog/package.json'));
@@ -28,7 +31,7 @@ test('lists the times of a backup of version 1, and restores its steps', async (
   const { out } = await run('restore', SAMPLE);
   assert.match(
     out,
-    /^\S+log-\w{8}-1: 2027-01-01T00:00:01.000Z to 2027-01-01T00:00:23.000Z, position 27\n$/,
+    /^\S+log-\w{8}-1: 2027-01-01T00:00:01.000Z to 2027-01-01T00:00:23.000Z \(.* old\), position 27\n$/,
   );
   for (const n of [1, 3, 5, 21]) {
     const result = await restored(
@@ -82,5 +85,101 @@ test('notes a truncated file, and rejects bad arguments without creating a store
   await run('restore', backup, to);
   assert.match((await run('restore', backup, to)).err, /already contains a store/);
 });
+
+test('verify prints the age of the newest state of each log, or names every damaged file', async () => {
+  const backup = temporaryDirectory();
+  fs.cpSync(SAMPLE, backup, { recursive: true });
+  const [files, subfolder] = [filesIn(backup), dirname(filesIn(backup)[0])];
+  const before = Date.now();
+  const intact = await run('verify', backup);
+  assert.equal([intact.code, intact.err], [0, '']);
+  const line =
+    /^ok: \S+: \S+01.000Z to (\S+23.000Z) \(([-\d,]+) seconds old\), position 27, 21 files\n$/;
+  const [, time, age] = line.exec(intact.out) ?? assert.unreachable(intact.out)!;
+  const nowMs = Date.parse(time) + 1000 * Number(age.replaceAll(',', ''));
+  assert.ok(nowMs >= before - 500 && nowMs <= Date.now() + 500, intact.out);
+  assert.is((await run('verify', subfolder)).code, 0);
+  fs.cpSync(subfolder, join(backup, 'log-00000000-2'), { recursive: true });
+  assert.is((await run('verify', backup)).out.match(/^ok: /gm)?.length, 2);
+  for (const file of files.slice(-2)) fs.writeFileSync(file, fs.readFileSync(file).reverse());
+  const { code, out, err } = await run('verify', backup);
+  assert.equal([code, out, err.split('\n').slice(1, 3)], [1, '', files.slice(-2)]);
+  assert.match(err, /^ERR_CORRUPT: .*copy them again[\s\S]*21.000Z \(.* old\)/);
+});
+
+test('the other commands name restore, and create nothing in a backup', async () => {
+  const [backup, store, scratch] = [1, 2, 3].map(() => temporaryDirectory());
+  const [to, exported, csv] = ['to', 'export.jsonl', 'users.csv'].map((name) =>
+    join(scratch, name),
+  );
+  fs.cpSync(SAMPLE, backup, { recursive: true });
+  await run('restore', backup, store);
+  await run('export', store, exported);
+  fs.writeFileSync(csv, 'id,name\n1,ann\n');
+  const before = fs.readdirSync(backup, { recursive: true });
+  for (const path of [backup, dirname(filesIn(backup)[0])])
+    for (const args of [
+      ...[[], ['--no-history']].map((flags) => ['backup', path, to, ...flags]),
+      ...[[], ['--no-history']].map((flags) => ['backup', store, path, ...flags]),
+      ...['inspect', 'export', 'vacuum', 'shell'].map((command) => [command, path]),
+      ['restore', backup, path],
+      ['recover', path, to],
+      ['recover', store, path],
+      ['import', path, exported],
+      ['import', path, csv, '--map', 'users', '--key', 'id'],
+    ]) {
+      const { code, err } = await run(...args);
+      assert.is(code, 1, args.join(' '));
+      assert.match(
+        err,
+        /^ERR_\w+: the directory has an incremental backup.*"tangolog restore"/,
+        `${args}: ${err}`,
+      );
+      assert.equal(
+        [fs.readdirSync(backup, { recursive: true }), fs.existsSync(to)],
+        [before, false],
+      );
+    }
+});
+
+/** Loaded into the command. Each read takes a second by its clock, and it stalls once `log.new` has data. */
+const STALL = `
+  import fs from 'node:fs';
+  const handle = await fs.promises.open(process.execPath);
+  const [prototype, { read }] = [Object.getPrototypeOf(handle), handle];
+  await handle.close();
+  let nowMs = 0;
+  performance.now = () => nowMs;
+  process.stderr.isTTY = true;
+  prototype.read = function (...args) {
+    nowMs += 1000;
+    if (!fs.existsSync(process.argv.at(-1) + '/log.new')) return read.apply(this, args);
+    console.log('stalled');
+    return new Promise(() => setInterval(() => {}, 1000));
+  };`;
+
+for (const signal of ['SIGINT', 'SIGKILL'] as const)
+  test(`restore shows its progress, and leaves no store after ${signal}`, async () => {
+    const [to, preload] = [
+      temporaryDirectory(),
+      `data:text/javascript,${encodeURIComponent(STALL)}`,
+    ];
+    const child = spawn(process.execPath, ['--import', preload, CLI, 'restore', SAMPLE, to]);
+    let err = '';
+    child.stderr.on('data', (text) => (err += text));
+    try {
+      await once(child.stdout, 'data', { signal: AbortSignal.timeout(120_000) });
+      await until('the progress', () =>
+        /\r.{4}progress: reading the backup, [\d.]+ kB so far/.test(err),
+      );
+    } finally {
+      child.kill(signal);
+    }
+    assert.is.not((await once(child, 'close'))[0], 0);
+    assert.is(await codeOf(open({ directory: to, create: false })), 'ERR_NO_STORE');
+    assert.is((await run('restore', SAMPLE, to)).code, 0);
+    assert.is((await run('verify', to)).code, 0);
+    assert.not.ok(fs.existsSync(join(to, 'log.new')));
+  });
 
 test.run();

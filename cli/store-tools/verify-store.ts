@@ -7,18 +7,22 @@ import { count } from '../../common/text/numbers.ts';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import type { Snapshot } from '../../runtime/objects/history/history.ts';
 import { withReadOnlyStore } from '../../runtime/read-only-log.ts';
+import { verifyBackup } from '../../runtime/store/incremental/verify.ts';
+import { isIncrementalBackup } from '../../runtime/store/locks/store-directory.ts';
 import type { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isHidden } from '../../tango-objects/monitoring/object-info.ts';
+import { backupReads } from './command-parts.ts';
 
 /** How many elements are checked between two progress reports. */
 const ELEMENTS_PER_REPORT = 1024;
 
 /**
  * Resolves to a text report. Rejects with ERR_CORRUPT, naming the location of the damage, or with any
- * error of withReadOnlyStore.
+ * error of withReadOnlyStore. The directory may also have an incremental backup.
  */
 export function verifyStore(directory: string, report?: ReportProgress): Promise<string> {
+  if (isIncrementalBackup(directory)) return verifyBackup(directory, backupReads(report));
   const options = { report, verifiesAll: true };
   return withReadOnlyStore(
     directory,

@@ -18,7 +18,7 @@ import type { OpenOptions } from '../options/open-options.ts';
 import type { Recovered } from '../store/disk-store.ts';
 import { isFull } from '../store/files/file-system.ts';
 import type { DirectoryLock } from '../store/locks/directory-lock.ts';
-import type { ProcessStats } from '../store/locks/process-files.ts';
+import type { ProcessRecord, ProcessStats } from '../store/locks/process-files.ts';
 import type { SharedFileClient } from '../store/processes/shared-file-client.ts';
 import type { SharedStore } from '../store/processes/shared-store.ts';
 import type { SharedStoreLocation, StoreAccess } from '../store/processes/store-access.ts';
@@ -157,27 +157,33 @@ async function clientWith(
     upstream: (client) => new SharedFileClient(client, access),
     ownStep: (client) => client.upstream as SharedFileClient,
   };
-  const processes = (): ProcessStats[] => access.processes().map(statsOf);
-  return new SharedDiskClient(memory, hostOptions, recovered, { processes, close: access.close });
+  return new SharedDiskClient(memory, hostOptions, recovered, access, statsOf);
 }
 
 class SharedDiskClient extends DiskBackendClient {
   readonly close: StoreAccess['close'];
-  readonly #processes: () => ProcessStats[];
+  readonly #access: StoreAccess;
+  readonly #statsOf: (record: ProcessRecord) => ProcessStats;
 
   constructor(
     memory: LogMemory,
     hostOptions: BackendClient['hostOptions'],
     recovered: Recovered | undefined,
-    { processes, close }: Pick<StoreAccess, 'close'> & { processes(): ProcessStats[] },
+    access: StoreAccess,
+    statsOf: (record: ProcessRecord) => ProcessStats,
   ) {
     super(memory, hostOptions, recovered);
-    this.close = close;
-    this.#processes = processes;
+    [this.close, this.#access, this.#statsOf] = [access.close, access, statsOf];
   }
 
   override stats(): BackendStats {
-    return { ...super.stats(), processes: this.#processes() };
+    const [own, records] = [super.stats(), this.#access.processes()];
+    const backupStepAt = Math.max(...[own, ...records].map((one) => one.backupStepAt ?? 0));
+    return {
+      ...own,
+      processes: records.map(this.#statsOf),
+      backupStepAt: backupStepAt || undefined,
+    };
   }
 
   override incarnationsUsed(writtenBy: number): number {

@@ -75,6 +75,12 @@ export interface TangoStats {
    * `undefined` unless the log was opened with `processes: true`.
    */
   readonly processes?: readonly ProcessStats[] | undefined;
+  /**
+   * When a step of an incremental backup last succeeded, in milliseconds since the epoch, or `undefined` if
+   * none has since the log was opened. An idle step counts. It covers all threads, and with `processes: true`
+   * all processes that have the store open. See docs/operations/backups.md.
+   */
+  readonly backupStepAt?: number | undefined;
 }
 
 /** The encoded size of all objects: `tango.stats().states`. */

@@ -34,7 +34,7 @@ export function metricsText(
   const { labels = {} } = options;
   const common = checkLabels(labels, RESERVED_LABELS);
   context.openState.check();
-  const { memory, all, attached, disk, cluster, processes } = stats;
+  const { memory, all, attached, disk, cluster, processes, backupStepAt = 0 } = stats;
   const { queues, elements } = objectSamples(context);
   const jobs = queues.flatMap(({ object, stats }) =>
     JOB_STATES.map((state) => ({ labels: { object, state }, value: stats[state] })),
@@ -68,6 +68,7 @@ export function metricsText(
       processes?.length ?? cluster?.processes ?? 1,
     ),
     family('disk_behind', 'Log positions that are not yet on disk.', disk?.behind ?? 0),
+    family('backup_step_timestamp_seconds', 'Time of the last backup step.', backupStepAt / 1000),
     family('jobs', 'Jobs by their state.', jobs),
     family(
       'jobs_finished_total',

@@ -17,6 +17,7 @@ import { PAYLOAD_BYTES_WORD } from '../../../shared-memory/entry-layout.ts';
 import { alignUp, joinWords, LONG_BYTES, WORD_BYTES } from '../../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES, BatchReader, FIRST, type FoundBatch } from '../format/batch.ts';
 import { FORMAT, type StoreShape } from '../format/store-shape.ts';
+import { BACKUP_FILE } from '../locks/store-directory.ts';
 
 interface Range {
   readonly first: number;
@@ -60,14 +61,19 @@ const [READ_BYTES_MIN, HEADER_BYTES_MAX] = [2 ** 18, 2 ** 28];
 export function nameOf(file: BackupFile): string {
   const { end, first, trimMark, time, before, after, source, steps, bytes } = file;
   const others = [first, trimMark, time, before, after, source, steps, bytes];
-  // The padding makes tools that sort by name copy the files in the order of the log.
-  return `${String(end).padStart(16, '0')}-${others.join('-')}.v1`;
+  return namesEndingAt(end, `${others.join('-')}.v1`);
+}
+
+/** The padding makes tools that sort by name copy the files in the order of the log. */
+export function namesEndingAt(end: number, rest = '*'): string {
+  return `${String(end).padStart(16, '0')}-${rest}`;
 }
 
 /** Returns undefined for a foreign file. Throws ERR_UNSUPPORTED for a file of a later version. */
 export function parseName(name: string): BackupFile | undefined {
   const fields = NAME.exec(name)?.slice(1).map(Number);
-  if (/^\d{16}[\w-]*\.v(?!1$)\d+$/.test(name)) throw unknownFormat('backup', `file=${name}`);
+  if (BACKUP_FILE.test(name) && !name.endsWith('.v1'))
+    throw unknownFormat('backup', `file=${name}`);
   const [end, first, trimMark, time, before, after, source, steps, bytes] = fields ?? [];
   return fields && { end, first, trimMark, time, before, after, source, steps, bytes };
 }
@@ -84,6 +90,7 @@ export async function readSteps(
   handle: FileHandle,
   file: BackupFile,
   { isWanted, visit }: ReadOptions,
+  onRead?: (bytes: number) => void,
 ): Promise<ReadResult> {
   let [buffer, bufferAt] = [Buffer.alloc(0), 0];
   const read = async (at: number, length: number): Promise<Buffer> => {
@@ -93,6 +100,7 @@ export async function readSteps(
       await handle.read(buffer, 0, buffer.length, (bufferAt = at)).catch((error) => {
         if (error.code !== 'EIO') throw error;
       });
+      onRead?.(buffer.length);
     }
     return buffer.subarray(at - bufferAt, at - bufferAt + length);
   };

@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { randomHex } from '../../../common/random.ts';
 import { codeOf, UNSYNCABLE_CODES } from '../files/disk-folder.ts';
 import { type Ownership, PRIVATE_MODE, shareWithGroup } from '../files/file-ownership.ts';
+import { BACKUP_FOLDER } from '../locks/store-directory.ts';
 import {
   type BackupFile,
   nameOf,
@@ -25,9 +26,10 @@ export interface FolderContext {
   readonly damaged: Set<string>;
   /** Called whenever the file system has responded. */
   onProgress?(): void;
+  /** Receives the size of each read. */
+  readonly onRead?: ((bytes: number) => void) | undefined;
 }
 
-const FOLDER_NAME = /^log-[0-9a-f]{8}-(\d+)$/;
 const TEMPORARY_NAME = /^[0-9a-f]{32}\.tmp$/;
 /** A temporary file that has not been written for this long was left by a killed process. */
 const TEMPORARY_MS_MAX = 60_000;
@@ -68,7 +70,7 @@ export class BackupFolder {
   /** Lists the subfolders that belong to logs. Returns those that have files, and this one if it has any. */
   async logs(): Promise<BackupFolder[]> {
     const folders: BackupFolder[] = [this];
-    for (const name of this.names.filter((one) => FOLDER_NAME.test(one)))
+    for (const name of this.names.filter((one) => BACKUP_FOLDER.test(one)))
       folders.push(await BackupFolder.list(join(this.path, name), this.#context));
     return folders.filter(({ files }) => files.length > 0).sort((a, b) => b.number - a.number);
   }
@@ -78,7 +80,7 @@ export class BackupFolder {
     const chain: BackupFile[] = [];
     for (let file: BackupFile | undefined = last; file !== undefined; ) {
       chain.push(file);
-      file = file.first > position ? this.#parentOf(file) : undefined;
+      file = file.first > position ? this.parentOf(file) : undefined;
     }
     return chain;
   }
@@ -87,7 +89,7 @@ export class BackupFolder {
   complete(): BackupFile[] {
     const starts = new Map<BackupFile | undefined, number>();
     return this.files.filter((file) => {
-      starts.set(file, starts.get(this.#parentOf(file)) ?? file.first);
+      starts.set(file, starts.get(this.parentOf(file)) ?? file.first);
       return starts.get(file)! <= file.trimMark && !this.#isDamaged(file);
     });
   }
@@ -103,7 +105,9 @@ export class BackupFolder {
   /** See readSteps(). Marks the file if it is damaged. */
   async read(file: BackupFile, options: ReadOptions = {}): Promise<ReadResult> {
     const handle = await fs.open(this.pathOf(file), 'r');
-    const result = await readSteps(handle, file, options).finally(() => handle.close());
+    const result = await readSteps(handle, file, options, this.#context.onRead).finally(() =>
+      handle.close(),
+    );
     if (!result.next && result.last?.end !== file.end) this.#context.damaged.add(nameOf(file));
     return result;
   }
@@ -157,7 +161,7 @@ export class BackupFolder {
       if (!wanted.delete(file) && !(!wanted.size && first === trimMark && file.end < first))
         continue;
       if (wanted.size === 0) chain.push(file);
-      const parent = this.#parentOf(file);
+      const parent = this.parentOf(file);
       if (parent !== undefined) wanted.add(parent);
       used.add(file);
     }
@@ -205,7 +209,7 @@ export class BackupFolder {
   }
 
   /** Returns the file that `file` continues. */
-  #parentOf({ first, before }: BackupFile): BackupFile | undefined {
+  parentOf({ first, before }: BackupFile): BackupFile | undefined {
     return this.#byEnd[first]?.find((one) => one.after === before && !this.#isDamaged(one));
   }
 
@@ -235,6 +239,6 @@ async function makeFolder(path: string, withParents: boolean): Promise<void> {
 }
 
 /** Another writer may remove a file at any time. */
-function ignoreMissing(error: unknown): undefined {
+export function ignoreMissing(error: unknown): undefined {
   if (codeOf(error) !== 'ENOENT') throw error;
 }

@@ -68,11 +68,13 @@ export class IncrementalBackup {
   /** Resolves to the end of the backup (exclusive). All calls during one step share the next step. */
   step(keepMs: number): Promise<Position> {
     this.#keepMs = Math.max(keepMs, this.#next ? this.#keepMs : 0);
-    this.#next ??= this.#running.then(() => {
+    this.#next ??= this.#running.then(async () => {
       this.#next = undefined;
-      return this.#step(this.#keepMs).catch((error) => {
+      const end = await this.#step(this.#keepMs).catch((error) => {
         throw directoryError(this.#path, error);
       });
+      this.#log.client.memory.sequencer.setBackupStepAt(Math.floor(clockMs()));
+      return end;
     });
     this.#running = this.#next.catch(() => {}).then(() => this.#unpin());
     return this.#next;

@@ -13,8 +13,10 @@ import { encodeShape, ID_END } from '../format/store-shape.ts';
 import { directoryError } from '../locks/store-directory.ts';
 import { withoutSync } from '../store-copy.ts';
 import { StoreRewriter } from '../store-rewriter.ts';
-import type { BackupFile, StepHeader } from './backup-file.ts';
-import { BackupFolder } from './backup-folder.ts';
+import { type BackupFile, namesEndingAt, type StepHeader } from './backup-file.ts';
+import { BackupFolder, type FolderContext } from './backup-folder.ts';
+
+export type OnRead = FolderContext['onRead'];
 
 /** A step, and the files with its positions, newest first. */
 interface State {
@@ -31,10 +33,10 @@ const ATTEMPTS_MAX = 3;
  * Writes the newest state up to `atMs` to a new store, and resolves to a text report. Without `to`, the
  * report lists the times that can be restored, according to the names of the files.
  */
-export async function restore(directory: string, to?: string, atMs = Infinity): Promise<string> {
+export async function restore(directory: string, to?: string, atMs = Infinity, onRead?: OnRead) {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await tryRestore(directory, to, atMs);
+      return await tryRestore(directory, to, atMs, onRead);
     } catch (error) {
       const isMissing = codeOf((error as Error).cause ?? error) === 'ENOENT';
       if (!isMissing || attempt === ATTEMPTS_MAX) throw directoryError(directory, error);
@@ -42,12 +44,10 @@ export async function restore(directory: string, to?: string, atMs = Infinity): 
   }
 }
 
-async function tryRestore(directory: string, to: string | undefined, atMs: number) {
+async function tryRestore(directory: string, to: string | undefined, atMs: number, onRead: OnRead) {
   const damaged = new Set<string>();
-  const folders = await (await BackupFolder.list(directory, { damaged })).logs();
+  const folders = await logsIn(directory, { damaged, onRead });
   const [[folder], list] = [folders, folders.map(describe).join('\n')];
-  const none = `there is no such directory, or no incremental backup in it: directory=${directory}`;
-  if (folder === undefined) throw new TangoError('ERR_NO_STORE', `${none}; check the path`);
   if (to === undefined) return list;
   const several = 'the directory has the backups of several logs; pass one of these folders';
   if (folders.length > 1) throw new TangoError('ERR_INVALID_ARGUMENT', `${several}:\n${list}`);
@@ -58,7 +58,7 @@ async function tryRestore(directory: string, to: string | undefined, atMs: numbe
     throw new TangoError('ERR_INVALID_ARGUMENT', text);
   }
   if (state === undefined || (gap && gap.step.time - state.step.time > LOST_MS_MAX)) {
-    const which = [...damaged][0] ?? `${String(gap?.chain.at(-1)?.first).padStart(16, '0')}-*`;
+    const which = [...damaged][0] ?? namesEndingAt(gap?.chain.at(-1)?.first ?? 0);
     const text = `a file of the backup is missing or damaged: folder=${folder.path}, file=${which}`;
     const other = state && `restore the state before it with --at ${isoTime(state.step.time)}`;
     const remedy = `copy it again, or ${other ?? 'use another backup'}`;
@@ -66,15 +66,26 @@ async function tryRestore(directory: string, to: string | undefined, atMs: numbe
   }
   const ownership = ownershipOfCopy(folder.pathOf(state.chain[0]));
   await writeNewStore(to, (file) => writeStore(folder, state, file), ownership);
-  const age = count(Math.round((clockMs() - state.step.time) / 1000), 'second');
-  const report = `restored the state of ${isoTime(state.step.time)} (${age} old) to ${to}`;
+  const report = `restored the state of ${withAge(state.step.time)} to ${to}`;
   const note = 'note: the next changes are in a missing or damaged file; the backup ends at';
   return isCut ? `${report}\n${note} ${isoTime(folder.files.at(-1)!.time)}` : report;
 }
 
-function describe(folder: BackupFolder): string {
+/** Resolves to the folders of the logs, newest first. Rejects with ERR_NO_STORE if there is none. */
+export async function logsIn(directory: string, context: FolderContext): Promise<BackupFolder[]> {
+  const folders = await (await BackupFolder.list(directory, context)).logs();
+  if (folders.length > 0) return folders;
+  const text = `there is no such directory, or no incremental backup in it: directory=${directory}`;
+  throw new TangoError('ERR_NO_STORE', `${text}; check the path`);
+}
+
+function withAge(time: number): string {
+  return `${isoTime(time)} (${count(Math.round((clockMs() - time) / 1000), 'second')} old)`;
+}
+
+export function describe(folder: BackupFolder): string {
   const [all, last] = [folder.complete(), folder.complete().at(-1)];
-  const range = last && `${isoTime(all[0].time)} to ${isoTime(last.time)}, position ${last.end}`;
+  const range = last && `${isoTime(all[0].time)} to ${withAge(last.time)}, position ${last.end}`;
   return `${folder.path}: ${range ?? 'no complete state'}`;
 }
 

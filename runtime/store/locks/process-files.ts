@@ -70,6 +70,8 @@ export interface ProcessRecord {
   readonly trimMark: number;
   /** See StoreProgress.vacuumMark(). Absent before the first vacuum. */
   readonly vacuumMark?: number | undefined;
+  /** See SequencerMemory.backupStepAt(). Absent before the first step. */
+  readonly backupStepAt?: number | undefined;
   /** Whether a thread of the process has been holding the write lock for long. */
   readonly blocksWriters: boolean;
   readonly threads?: LivenessReport | undefined;

@@ -1,8 +1,8 @@
 /** Creates and locks the directory of a store, and converts system errors to TangoErrors. */
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { abortedError } from '../../../common/arguments.ts';
-import { TangoError } from '../../../common/tango-error.ts';
+import { TangoError, type TangoErrorCode } from '../../../common/tango-error.ts';
 import { performance, setTimeout } from '../../../shared-memory/real-time.ts';
 import { DEFAULT_TIMES } from '../../log/client-options.ts';
 import { DiskFolder, makeFolder, unlessMissing } from '../files/disk-folder.ts';
@@ -24,8 +24,31 @@ export interface StoreDirectory {
   readonly folder: DiskFolder;
 }
 
+/** The names in an incremental backup of any version (docs/reference/format.md#incremental-backups). */
+export const [BACKUP_FOLDER, BACKUP_FILE] = [/^log-[0-9a-f]{8}-\d+$/, /^\d{16}[\w-]*\.v\d+$/];
+
 export function hasStore(directory: string): boolean {
   return existsSync(join(directory, STORE_NAME));
+}
+
+/** Returns whether the directory has an incremental backup, or is the subfolder of one, and has no store. */
+export function isIncrementalBackup(directory: string): boolean {
+  const has = (path: string, isWanted: (name: string) => boolean): boolean => {
+    let isFound = false;
+    return succeeds(() => (isFound = readdirSync(path).some(isWanted))) && isFound;
+  };
+  const isFile = (name: string) => BACKUP_FILE.test(name);
+  const isLog = (name: string) => BACKUP_FOLDER.test(name) && has(join(directory, name), isFile);
+  return !hasStore(directory) && has(directory, (name) => isFile(name) || isLog(name));
+}
+
+export function checkIsNoBackup(path: string, code: TangoErrorCode = 'ERR_INVALID_ARGUMENT'): void {
+  if (!isIncrementalBackup(path)) return;
+  const text = `the directory has an incremental backup, which is not a store: directory=${path}`;
+  throw new TangoError(
+    code,
+    `${text}; "tangolog restore" creates a store from it, in another directory`,
+  );
 }
 
 /** Throws ERR_NO_STORE if the directory has no store, and ERR_INVALID_ARGUMENT if it is not accessible. */
@@ -36,6 +59,7 @@ export function checkHasStore(directory: string): void {
   } catch (error) {
     throw directoryError(path, error);
   }
+  checkIsNoBackup(path, 'ERR_NO_STORE');
   const text = `there is no such directory, or no store in it: directory=${path}`;
   throw new TangoError('ERR_NO_STORE', `${text}; check the path`);
 }
@@ -61,6 +85,7 @@ export async function acquireDirectory(
 ): Promise<StoreDirectory> {
   const path = resolve(directory);
   addon();
+  checkIsNoBackup(path);
   try {
     makeFolder(path);
     const joined = isJoinEnough ? await tryJoinDirectory(path) : undefined;

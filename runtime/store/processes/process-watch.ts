@@ -177,6 +177,7 @@ export class ProcessWatch {
     const record = {
       ...recordOf(access, this.#location, sessionTimeoutMs, trimMark),
       vacuumMark: this.#progress.vacuumMark() || undefined,
+      backupStepAt: this.#client.memory.sequencer.backupStepAt() || undefined,
       blocksWriters,
       threads,
     };

@@ -4,6 +4,7 @@ import { basename, join } from 'node:path';
 import type { Test } from 'uvu';
 import { type BackupFile, parseName } from '../../../runtime/store/incremental/backup-file.ts';
 import { restore } from '../../../runtime/store/incremental/restore.ts';
+import { verifyBackup } from '../../../runtime/store/incremental/verify.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango.ts';
 import type { OpenedLogs } from '../support/opened-logs.ts';
@@ -79,6 +80,22 @@ export async function restored(backup: string, ms = Infinity): Promise<unknown> 
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     return `${code}: ${message}`;
+  }
+}
+
+/** Resolves to the names of the files that a verification finds missing or damaged. */
+export async function problemsIn(backup: string): Promise<string[]> {
+  try {
+    await verifyBackup(backup);
+    return [];
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code !== 'ERR_CORRUPT') throw error;
+    return message
+      .split('\nthe oldest')[0]
+      .split('\n')
+      .slice(1)
+      .map((path) => basename(path));
   }
 }
 

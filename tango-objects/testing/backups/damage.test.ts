@@ -1,5 +1,6 @@
 /** Restores from an incremental backup with a damaged, missing or truncated file at each place of a chain. */
 import * as fs from 'node:fs';
+import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
@@ -10,6 +11,7 @@ import {
   clock,
   fieldsOf,
   filesIn,
+  problemsIn,
   readRestored,
   restored,
   START_MS,
@@ -103,6 +105,10 @@ for (const fault of ['missing', 'truncated', 'damaged'])
           newest === 0 ? 'error' : newest === START_MS + clock.ms ? 'newest' : 'earlier',
         );
         const { first, end } = fieldsOf(file);
+        const name = fault === 'missing' ? `${String(end).padStart(16, '0')}-*` : basename(file);
+        // The oldest file may have expired.
+        const isUnused = fault === 'missing' && (isLast || first === end || i === 0);
+        assert.equal(await problemsIn(backup), isUnused ? [] : [name], `file ${i}`);
         for (const atMs of steps > 1 ? [time, time - STEP_MS] : [time])
           await check(backup, numbers, atMs, isLast || (fault === 'missing' && first === end));
         fs.writeFileSync(file, bytes);

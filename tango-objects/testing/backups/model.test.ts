@@ -16,7 +16,7 @@ import { amount, seedsOf } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { sleep, until } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { fieldsOf, filesIn, readRestored } from './backup-fixture.ts';
+import { fieldsOf, filesIn, problemsIn, readRestored } from './backup-fixture.ts';
 import { checkStore, type FinishedStep, type Task } from './backup-model.ts';
 
 const WORKER = fileURLToPath(new URL(`./model-worker${extname(import.meta.url)}`, import.meta.url));
@@ -79,6 +79,7 @@ async function runScenario(seed: number): Promise<void> {
     const { found: newest, report } = await readRestored(backup, check);
     assert.ok(newest >= min && newest <= inSource, `n=${newest}, min=${min}, source=${inSource}`);
     assert.not.match(report, 'note:');
+    assert.equal(await problemsIn(backup), []);
     if (keepMs === 0) continue;
     for (const step of [random.pick(steps), random.pick(steps)]) {
       const { found } = await readRestored(backup, check, step.atMs);

@@ -5,7 +5,16 @@ import { Random } from '../../../actors/simulation/random.ts';
 import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
-import { backupSuite, clock, fieldsOf, filesIn, restored, STEP, steps } from './backup-fixture.ts';
+import {
+  backupSuite,
+  clock,
+  fieldsOf,
+  filesIn,
+  problemsIn,
+  restored,
+  STEP,
+  steps,
+} from './backup-fixture.ts';
 import { type Image, systemError, WatchedTarget, writeImage } from './watched-target.ts';
 
 const logs = new OpenedLogs();
@@ -15,7 +24,11 @@ const IMAGES = amount('IMAGES', { short: 3, long: 40 });
 
 async function restoredFrom(image: Image): Promise<unknown> {
   const directory = writeImage(image);
-  return restored(directory).finally(() => fs.rmSync(directory, { recursive: true }));
+  const n = await restored(directory);
+  // Step 23 removes files, and the simulated disk may lose any of those removals.
+  if (typeof n === 'number' && n < 23) assert.equal(await problemsIn(directory), []);
+  fs.rmSync(directory, { recursive: true });
+  return n;
 }
 
 /** Temporary files do not affect a restore, so images that differ only in them are checked once. */

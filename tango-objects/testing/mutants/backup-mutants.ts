@@ -5,11 +5,68 @@ const STEP = 'runtime/store/incremental/incremental-backup';
 const FOLDER = 'runtime/store/incremental/backup-folder';
 const FILE = 'runtime/store/incremental/backup-file';
 const RESTORE = 'runtime/store/incremental/restore';
+const VERIFY = 'runtime/store/incremental/verify';
+const DIRECTORY = 'runtime/store/locks/store-directory';
 
 type Row = readonly [what: string, file: string, from: string, to: string, words: string];
 
 /** The mutants, by the test file that catches them. `words` selects the test. */
 const ROWS: Readonly<Record<string, readonly Row[]>> = {
+  operation: [
+    ['is verified without its sizes', VERIFY, 'await folder.checkSizes();', '', 'every byte'],
+    ['is verified without its gaps', VERIFY, 'missingIn(folder);', '[];', 'behind later states'],
+    [
+      'is verified without the parent of a merged file',
+      VERIFY,
+      'file.steps > 1',
+      'false',
+      'parent of a merged',
+    ],
+    [
+      'counts expired files as missing',
+      VERIFY,
+      'folder.files.indexOf(complete[0]) + 1',
+      '0',
+      'no false alarm',
+    ],
+    [
+      'counts merged files as missing',
+      VERIFY,
+      '!complete.some(',
+      'true || complete.some(',
+      'no false alarm',
+    ],
+    [
+      'is verified with one listing',
+      VERIFY,
+      'suspects.includes(name)',
+      'true',
+      'while steps remove',
+    ],
+    ['is opened as a store', DIRECTORY, 'checkIsNoBackup(path);', '', 'names restore'],
+    [
+      'is recognized by the name of a folder',
+      DIRECTORY,
+      ' && has(join(directory, name), isFile)',
+      '',
+      'similar names',
+    ],
+    ['hides the store beside it', DIRECTORY, '!hasStore(directory) && ', '', 'similar names'],
+    [
+      'reports a failed step as a success',
+      STEP,
+      'throw directoryError(this.#path, error);',
+      'this.#log.client.memory.sequencer.setBackupStepAt(clockMs()); throw directoryError(this.#path, error);',
+      'last succeeded',
+    ],
+    [
+      'is invisible to other processes',
+      'runtime/backends/shared-backend',
+      '[own, ...records]',
+      '[own]',
+      'another process',
+    ],
+  ],
   steps: [
     ['merges large steps without a limit', FOLDER, ' && bytes < MERGED_BYTES', '', 'merges fewer'],
     ['retains dead ends', FOLDER, ' || !used.has(file)', '', 'dead ends'],
