@@ -96,14 +96,9 @@ export class LogCopies {
     const { parts, openState, leftLog } = this.#on;
     const module = await inRootContext(() => import('./store/incremental/incremental-backup.ts'));
     if (leftLog.aborted) throw openState.closedError();
+    const [name, onProgress] = [parts.handle.registrar.path, () => this.progress++];
     const backup =
-      this.#incremental.get(to) ??
-      new module.IncrementalBackup(
-        this.#log,
-        to,
-        parts.handle.registrar.path,
-        () => this.progress++,
-      );
+      this.#incremental.get(to) ?? new module.IncrementalBackup(this.#log, to, name, onProgress);
     this.#incremental.set(to, backup);
     // A stalled step may outlast close(), and may still complete.
     return unlessAborted(

@@ -1,8 +1,6 @@
 /** The argument checks, error messages and output that the store commands share. */
 import type { TangoError, TangoErrorCode } from '../../common/tango-error.ts';
-import { humanise } from '../../common/text/numbers.ts';
 import { UsageError } from '../../common/text/option-values.ts';
-import type { ReportProgress } from '../../common/text/progress.ts';
 
 export const DIRECTORY_HELP = 'directory of a store, as given to open({ directory })';
 export const OPENING = 'opening the store';
@@ -41,15 +39,6 @@ export async function withErrorCode(
     const remedy = remedies[code];
     throw new Error(`${code}: ${message}${remedy ? `; ${remedy}` : ''}`);
   }
-}
-
-/** Returns a function that adds up the bytes read from an incremental backup, and reports the sum. */
-export function backupReads(report: ReportProgress | undefined): (bytes: number) => void {
-  let sum = 0;
-  return (bytes) => {
-    sum += bytes;
-    report?.(() => `reading the backup, ${humanise(sum, 'bytes')} so far`);
-  };
 }
 
 export function print(text: string): void {

@@ -12,7 +12,6 @@ import { isIncrementalBackup } from '../../runtime/store/locks/store-directory.t
 import type { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 import { classOfObject, isKnownClass } from '../../tango-objects/export/classes.ts';
 import { isHidden } from '../../tango-objects/monitoring/object-info.ts';
-import { backupReads } from './command-parts.ts';
 
 /** How many elements are checked between two progress reports. */
 const ELEMENTS_PER_REPORT = 1024;
@@ -22,7 +21,7 @@ const ELEMENTS_PER_REPORT = 1024;
  * error of withReadOnlyStore. The directory may also have an incremental backup.
  */
 export function verifyStore(directory: string, report?: ReportProgress): Promise<string> {
-  if (isIncrementalBackup(directory)) return verifyBackup(directory, backupReads(report));
+  if (isIncrementalBackup(directory)) return verifyBackup(directory, report);
   const options = { report, verifiesAll: true };
   return withReadOnlyStore(
     directory,

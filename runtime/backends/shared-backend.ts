@@ -178,12 +178,8 @@ class SharedDiskClient extends DiskBackendClient {
 
   override stats(): BackendStats {
     const [own, records] = [super.stats(), this.#access.processes()];
-    const backupStepAt = Math.max(...[own, ...records].map((one) => one.backupStepAt ?? 0));
-    return {
-      ...own,
-      processes: records.map(this.#statsOf),
-      backupStepAt: backupStepAt || undefined,
-    };
+    const latest = Math.max(...[own, ...records].map((one) => one.backupStepAt ?? 0));
+    return { ...own, processes: records.map(this.#statsOf), backupStepAt: latest || undefined };
   }
 
   override incarnationsUsed(writtenBy: number): number {

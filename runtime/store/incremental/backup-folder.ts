@@ -22,12 +22,12 @@ export type Write = (bytes: Uint8Array) => Promise<unknown>;
 
 /** What outlasts one listing of a folder. */
 export interface FolderContext {
-  /** The names of the files that were found damaged. */
+  /** The paths of the files that were found damaged. */
   readonly damaged: Set<string>;
   /** Called whenever the file system has responded. */
   onProgress?(): void;
   /** Receives the size of each read. */
-  readonly onRead?: ((bytes: number) => void) | undefined;
+  onRead?(bytes: number): void;
 }
 
 const TEMPORARY_NAME = /^[0-9a-f]{32}\.tmp$/;
@@ -48,12 +48,12 @@ export class BackupFolder {
   readonly files: BackupFile[];
   /** All names in the folder when it was listed. */
   readonly names: readonly string[];
-  readonly #context: FolderContext;
+  readonly context: FolderContext;
   /** The files that have positions, by their end. The longest range is first. */
   readonly #byEnd: Partial<Record<number, BackupFile[]>> = {};
 
   private constructor(path: string, names: readonly string[], context: FolderContext) {
-    [this.path, this.names, this.#context] = [path, names, context];
+    [this.path, this.names, this.context] = [path, names, context];
     this.number = Number(/-(\d+)$/.exec(path)?.[1] ?? 0);
     this.files = names.map(parseName).filter((file) => file !== undefined);
     this.files.sort((a, b) => a.end - b.end || a.time - b.time);
@@ -71,7 +71,7 @@ export class BackupFolder {
   async logs(): Promise<BackupFolder[]> {
     const folders: BackupFolder[] = [this];
     for (const name of this.names.filter((one) => BACKUP_FOLDER.test(one)))
-      folders.push(await BackupFolder.list(join(this.path, name), this.#context));
+      folders.push(await BackupFolder.list(join(this.path, name), this.context));
     return folders.filter(({ files }) => files.length > 0).sort((a, b) => b.number - a.number);
   }
 
@@ -90,7 +90,7 @@ export class BackupFolder {
     const starts = new Map<BackupFile | undefined, number>();
     return this.files.filter((file) => {
       starts.set(file, starts.get(this.parentOf(file)) ?? file.first);
-      return starts.get(file)! <= file.trimMark && !this.#isDamaged(file);
+      return starts.get(file)! <= file.trimMark && !this.isDamaged(file);
     });
   }
 
@@ -98,17 +98,16 @@ export class BackupFolder {
   async checkSizes(): Promise<void> {
     for (const file of this.files) {
       const stats = await this.#watch(fs.stat(this.pathOf(file)).catch(ignoreMissing));
-      if (stats?.size !== file.bytes) this.#context.damaged.add(nameOf(file));
+      if (stats?.size !== file.bytes) this.context.damaged.add(this.pathOf(file));
     }
   }
 
   /** See readSteps(). Marks the file if it is damaged. */
   async read(file: BackupFile, options: ReadOptions = {}): Promise<ReadResult> {
     const handle = await fs.open(this.pathOf(file), 'r');
-    const result = await readSteps(handle, file, options, this.#context.onRead).finally(() =>
-      handle.close(),
-    );
-    if (!result.next && result.last?.end !== file.end) this.#context.damaged.add(nameOf(file));
+    const { onRead } = this.context;
+    const result = await readSteps(handle, file, options, onRead).finally(() => handle.close());
+    if (!result.next && result.last?.end !== file.end) this.context.damaged.add(this.pathOf(file));
     return result;
   }
 
@@ -210,11 +209,11 @@ export class BackupFolder {
 
   /** Returns the file that `file` continues. */
   parentOf({ first, before }: BackupFile): BackupFile | undefined {
-    return this.#byEnd[first]?.find((one) => one.after === before && !this.#isDamaged(one));
+    return this.#byEnd[first]?.find((one) => one.after === before && !this.isDamaged(one));
   }
 
-  #isDamaged(file: BackupFile): boolean {
-    return this.#context.damaged.size > 0 && this.#context.damaged.has(nameOf(file));
+  isDamaged(file: BackupFile): boolean {
+    return this.context.damaged.size > 0 && this.context.damaged.has(this.pathOf(file));
   }
 
   #remove(path: string): Promise<void> {
@@ -222,7 +221,7 @@ export class BackupFolder {
   }
 
   #watch<T>(call: Promise<T>): Promise<T> {
-    return call.finally(this.#context.onProgress);
+    return call.finally(this.context.onProgress);
   }
 }
 

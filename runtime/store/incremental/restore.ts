@@ -2,7 +2,8 @@
 import { clockMs, isoTime } from '../../../common/dates.ts';
 import { randomBelow } from '../../../common/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { count } from '../../../common/text/numbers.ts';
+import { count, humanise } from '../../../common/text/numbers.ts';
+import type { ReportProgress } from '../../../common/text/progress.ts';
 import { writeNewStore } from '../backup.ts';
 import { codeOf } from '../files/disk-folder.ts';
 import { ownershipOfCopy } from '../files/file-ownership.ts';
@@ -13,10 +14,8 @@ import { encodeShape, ID_END } from '../format/store-shape.ts';
 import { directoryError } from '../locks/store-directory.ts';
 import { withoutSync } from '../store-copy.ts';
 import { StoreRewriter } from '../store-rewriter.ts';
-import { type BackupFile, namesEndingAt, type StepHeader } from './backup-file.ts';
-import { BackupFolder, type FolderContext } from './backup-folder.ts';
-
-export type OnRead = FolderContext['onRead'];
+import { type BackupFile, nameOf, namesEndingAt, type StepHeader } from './backup-file.ts';
+import { BackupFolder } from './backup-folder.ts';
 
 /** A step, and the files with its positions, newest first. */
 interface State {
@@ -33,10 +32,15 @@ const ATTEMPTS_MAX = 3;
  * Writes the newest state up to `atMs` to a new store, and resolves to a text report. Without `to`, the
  * report lists the times that can be restored, according to the names of the files.
  */
-export async function restore(directory: string, to?: string, atMs = Infinity, onRead?: OnRead) {
+export async function restore(
+  directory: string,
+  to?: string,
+  atMs = Infinity,
+  report?: ReportProgress,
+) {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await tryRestore(directory, to, atMs, onRead);
+      return await tryRestore(await logsIn(directory, report), to, atMs);
     } catch (error) {
       const isMissing = codeOf((error as Error).cause ?? error) === 'ENOENT';
       if (!isMissing || attempt === ATTEMPTS_MAX) throw directoryError(directory, error);
@@ -44,9 +48,7 @@ export async function restore(directory: string, to?: string, atMs = Infinity, o
   }
 }
 
-async function tryRestore(directory: string, to: string | undefined, atMs: number, onRead: OnRead) {
-  const damaged = new Set<string>();
-  const folders = await logsIn(directory, { damaged, onRead });
+async function tryRestore(folders: BackupFolder[], to: string | undefined, atMs: number) {
   const [[folder], list] = [folders, folders.map(describe).join('\n')];
   if (to === undefined) return list;
   const several = 'the directory has the backups of several logs; pass one of these folders';
@@ -58,7 +60,8 @@ async function tryRestore(directory: string, to: string | undefined, atMs: numbe
     throw new TangoError('ERR_INVALID_ARGUMENT', text);
   }
   if (state === undefined || (gap && gap.step.time - state.step.time > LOST_MS_MAX)) {
-    const which = [...damaged][0] ?? namesEndingAt(gap?.chain.at(-1)?.first ?? 0);
+    const damaged = folder.files.findLast((file) => folder.isDamaged(file));
+    const which = damaged ? nameOf(damaged) : namesEndingAt(gap?.chain.at(-1)?.first ?? 0);
     const text = `a file of the backup is missing or damaged: folder=${folder.path}, file=${which}`;
     const other = state && `restore the state before it with --at ${isoTime(state.step.time)}`;
     const remedy = `copy it again, or ${other ?? 'use another backup'}`;
@@ -72,8 +75,13 @@ async function tryRestore(directory: string, to: string | undefined, atMs: numbe
 }
 
 /** Resolves to the folders of the logs, newest first. Rejects with ERR_NO_STORE if there is none. */
-export async function logsIn(directory: string, context: FolderContext): Promise<BackupFolder[]> {
-  const folders = await (await BackupFolder.list(directory, context)).logs();
+export async function logsIn(directory: string, report?: ReportProgress): Promise<BackupFolder[]> {
+  let sum = 0;
+  const onRead = (bytes: number): void => {
+    sum += bytes;
+    report?.(() => `reading the backup, ${humanise(sum, 'bytes')} so far`);
+  };
+  const folders = await (await BackupFolder.list(directory, { damaged: new Set(), onRead })).logs();
   if (folders.length > 0) return folders;
   const text = `there is no such directory, or no incremental backup in it: directory=${directory}`;
   throw new TangoError('ERR_NO_STORE', `${text}; check the path`);

@@ -45,10 +45,8 @@ export function isIncrementalBackup(directory: string): boolean {
 export function checkIsNoBackup(path: string, code: TangoErrorCode = 'ERR_INVALID_ARGUMENT'): void {
   if (!isIncrementalBackup(path)) return;
   const text = `the directory has an incremental backup, which is not a store: directory=${path}`;
-  throw new TangoError(
-    code,
-    `${text}; "tangolog restore" creates a store from it, in another directory`,
-  );
+  const remedy = '"tangolog restore" creates a store from it, in another directory';
+  throw new TangoError(code, `${text}; ${remedy}`);
 }
 
 /** Throws ERR_NO_STORE if the directory has no store, and ERR_INVALID_ARGUMENT if it is not accessible. */

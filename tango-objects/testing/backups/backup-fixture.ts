@@ -92,7 +92,7 @@ export async function problemsIn(backup: string): Promise<string[]> {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code !== 'ERR_CORRUPT') throw error;
     return message
-      .split('\nthe oldest')[0]
+      .split('\noldest and')[0]
       .split('\n')
       .slice(1)
       .map((path) => basename(path));

@@ -70,7 +70,7 @@ test('verify notes a missing first file, which an interrupted expiry also leaves
   await steps(tango, backup, 3);
   for (const hasNote of [false, true, false]) {
     const report = await verifyBackup(backup);
-    assert.is(/\nnote: .*an earlier file is missing$/.test(report), hasNote, report);
+    assert.is(/\nnote: .*a file is missing$/.test(report), hasNote, report);
     fs.rmSync(filesIn(backup)[0]);
   }
 });
@@ -92,7 +92,7 @@ test('verify needs the parent of a merged file whose last step is complete', asy
   assert.equal(await problemsIn(backup), missing(large));
 });
 
-test('verify raises no false alarm after merges and expiry, also in a copy that deletes nothing', async () => {
+test('verify raises no false alarm after merges and expiry, or in a growing copy', async () => {
   const [tango, backup, copy] = [
     await logs.openWithThreads(),
     temporaryDirectory(),

@@ -56,7 +56,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
       'reports a failed step as a success',
       STEP,
       'throw directoryError(this.#path, error);',
-      'this.#log.client.memory.sequencer.setBackupStepAt(clockMs()); throw directoryError(this.#path, error);',
+      'this.#log.client.memory.sequencer.setBackupStepAt(1); throw directoryError(this.#path, error);',
       'last succeeded',
     ],
     [
