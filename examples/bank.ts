@@ -1,5 +1,5 @@
 /** A custom object. Its changes are stored in the log, and its view can be any data structure. */
-import { type ApplyContext, open, TangoObject } from '../index.ts';
+import { open, TangoObject } from '../index.ts';
 
 type Transfer = readonly [from: string, to: string, amount: number];
 
@@ -8,7 +8,6 @@ export class Bank extends TangoObject<Transfer> {
   static readonly typeName = 'example-bank';
 
   #balances = new Map<string, number>();
-  #lastAt = 0;
 
   /** Returns a balance. In a transaction, it conflicts only with transfers that involve this account. */
   balance(account: string): number {
@@ -35,11 +34,6 @@ export class Bank extends TangoObject<Transfer> {
     return this.query(() => [...this.#balances.values()].reduce((sum, value) => sum + value, 0));
   }
 
-  /** The log position of the last transfer. */
-  get lastAt(): number {
-    return this.query(() => this.#lastAt);
-  }
-
   /** Rejects an invalid amount before anything is appended. */
   protected override check([, , amount]: Transfer): void {
     if (!Number.isSafeInteger(amount) || amount <= 0) throw new RangeError(`amount: ${amount}`);
@@ -54,22 +48,21 @@ export class Bank extends TangoObject<Transfer> {
    * Applies a transfer from the log. Every thread runs this method, so it must be deterministic. It checks
    * the funds again, because another thread's transfer may have reached the log first.
    */
-  protected apply(transfer: Transfer, { position }: ApplyContext): boolean {
+  protected apply(transfer: Transfer): boolean {
     if (!this.hasEffect(transfer)) return false;
     const [from, to, amount] = transfer;
     this.#balances.set(from, (this.#balances.get(from) ?? 0) - amount);
     this.#balances.set(to, (this.#balances.get(to) ?? 0) + amount);
-    this.#lastAt = position;
     return true;
   }
 
   /** Returns the state to store in a checkpoint. restore() receives it when a view starts from there. */
   protected checkpoint(): unknown {
-    return [this.#balances, this.#lastAt];
+    return this.#balances;
   }
 
   protected restore(state: unknown): void {
-    [this.#balances, this.#lastAt] = state as [Map<string, number>, number];
+    this.#balances = state as Map<string, number>;
   }
 }
 

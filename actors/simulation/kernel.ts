@@ -283,7 +283,6 @@ export class Kernel implements ActorEnvironment {
       this.trace.message(this.#now, TraceEvent.VANISHED, message);
       return;
     }
-    this.counts.delivered += 1;
     this.trace.message(this.#now, TraceEvent.DELIVERED, message);
     this.perform(instance, event);
   }

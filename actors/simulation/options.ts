@@ -31,7 +31,6 @@ export type RunEnd = 'idle' | 'time' | 'steps' | 'until';
 export class Counts {
   steps = 0;
   sent = 0;
-  delivered = 0;
   /** Messages that the network lost. */
   lost = 0;
   /** Messages that the network duplicated. */
@@ -56,17 +55,12 @@ export class Counts {
 /** Reports that a run failed because an actor or a test callback threw. */
 export class SimulationError extends Error {
   override readonly name = 'SimulationError';
-  readonly seed: number;
-  /** The virtual time of the failure, in milliseconds. */
-  readonly timeMs: number;
   readonly step: number;
 
   constructor(cause: unknown, who: string, seed: number, timeMs: number, step: number) {
     const reason = cause instanceof Error ? cause.message : String(cause);
     const where = `seed=${seed}, time=${timeMs.toFixed(3)} ms, step=${step}`;
     super(`${who}: ${reason}: ${where}`, { cause });
-    this.seed = seed;
-    this.timeMs = timeMs;
     this.step = step;
   }
 }

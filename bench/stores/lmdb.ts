@@ -73,16 +73,12 @@ export function lmdbStore(options: object, isSynced: boolean): Store {
   };
   const reads: Partial<Calls> = {
     get: (key) => latest().get(key),
-    getRecent: (key) => database.get(key),
     range: (start) => [...latest().getRange({ start, limit: RANGE_ENTRIES })],
     scan: (start, limit) =>
       Array.from(latest().getRange({ start, limit }), ({ key, value }) => [
         key as string,
         value as Fields,
       ]),
-    visitValues(visit) {
-      for (const { value } of database.getRange()) visit(value);
-    },
   };
   const blocking: Partial<Calls> = {
     put: (key, value) => database.putSync(key, value),

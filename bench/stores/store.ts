@@ -39,8 +39,6 @@ export type Key = number | string;
 export interface Calls<Read = unknown> {
   /** Sees every write that has completed in any client. Yields undefined if the key does not exist. */
   get(key: Key): Read;
-  /** Like `get`, but may reuse a snapshot if that is faster. */
-  getRecent(key: Key): Read;
   put(key: Key, value: unknown): unknown;
   remove(key: Key): unknown;
   /** Adds 1 to a value atomically. */
@@ -51,7 +49,6 @@ export interface Calls<Read = unknown> {
   range(key: Key): unknown;
   /** Reads up to `count` records in key order, starting at `key`. */
   scan(key: string, count: number): KeyedRecord[] | Promise<KeyedRecord[]>;
-  visitValues(visit: (value: unknown) => void): void;
   /** Appends a value under the next key, starting at key 0. */
   push(value: number): unknown;
   /** Removes the oldest pushed value, and yields it. Yields undefined if there is none. */

@@ -125,16 +125,13 @@ function mapCalls(
   ranges?: Partial<Calls>,
 ): StoreParts {
   const get = (key: Key) => map.get(key);
-  const visitValues = (visit: (value: unknown) => void): void => {
-    for (const [, value] of map.entries()) visit(value);
-  };
   const addOne = (count: unknown = 0) => (count as number) + 1;
   const withField = (field: string, value: string) => (fields: unknown) => ({
     ...(fields as Fields),
     [field]: value,
   });
   return {
-    reads: { get, getRecent: get, visitValues, ...ranges },
+    reads: { get, ...ranges },
     blocking: {
       put: (key, value) => map.setSync(key, value),
       increment: (key) => map.updateSync(key, addOne),

@@ -113,8 +113,6 @@ export class SimulatedLog extends TestLog {
   readonly exited = new Set<ActorId>();
   /** Called for each actor of a thread after the thread's exit is detected and cleaned up. */
   onExited: (id: ActorId) => void = () => {};
-  /** Called when the monitor suspects that a thread is dead. */
-  onSuspected: (thread: number) => void = () => {};
   readonly #options: SimulatedLogOptions;
   readonly #hosted = new Map<ActorId, HostedActor>();
 

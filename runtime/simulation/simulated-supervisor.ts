@@ -29,7 +29,6 @@ interface SupervisedLog {
   /** The actors whose exit was detected. */
   readonly exited: Set<ActorId>;
   onExited(id: ActorId): void;
-  onSuspected(thread: number): void;
   map(): ProjectionMap;
   hosted(id: ActorId): HostedActor | undefined;
   readonly handOver: { onFailure(standIn: SimulatedThread): void } | undefined;
@@ -91,7 +90,6 @@ export class Supervisor {
     const { world, threads } = this.#log;
     assert(!threads[index].isStandIn, 'the monitor never suspects a stand-in');
     world.mark('stalled thread suspected');
-    this.#log.onSuspected(index);
     world.schedule(world.random.exponential(5), () => {
       const thread = threads[index];
       if (thread.incarnation === incarnation) this.kill(thread);
