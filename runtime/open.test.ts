@@ -8,9 +8,10 @@ import type { TangoError } from '../common/tango-error.ts';
 import { inLongRun, onlyIf, someOf } from '../shared-memory/testing/amounts.ts';
 import { errorOf, temporaryDirectory } from '../shared-memory/testing/fixtures.ts';
 import { within } from '../shared-memory/testing/within.ts';
-import { attach, open } from './open.ts';
+import { open } from './open.ts';
 import { checkOpenOptions, defaultAttachMax, type OpenOptions } from './options/open-options.ts';
 import { Tango } from './tango.ts';
+import { attach } from './testing/attach-log.ts';
 import { openLight } from './testing/in-thread-log.ts';
 
 const KIB = 1024;

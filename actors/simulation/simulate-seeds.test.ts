@@ -1,14 +1,13 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Caller, Echo } from '../testing/relay-actors.ts';
+import { runSeeds, type SeedOptions } from '../testing/run-seeds.ts';
 import { NO_FAULTS } from './faults.ts';
 import {
   type CreateSimulation,
   faultsOf,
   runSeed,
-  runSeeds,
   SeedFailure,
-  type SeedOptions,
   type SeedRun,
   traceOf,
 } from './simulate-seeds.ts';

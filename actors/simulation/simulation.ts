@@ -67,7 +67,7 @@ export class Simulation {
     return this.#kernel.trace.lines().join('\n');
   }
 
-  /** Records that an interesting situation occurred; see SeedReport.expectMarks. */
+  /** Records that an interesting situation occurred; see expectMarks() in testing/run-seeds.ts. */
   mark(name: string): void {
     this.marks.set(name, (this.marks.get(name) ?? 0) + 1);
   }

@@ -7,7 +7,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { mkdtempSync, openSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -68,11 +68,6 @@ export class Member {
   get pid(): number {
     return this.#pid;
   }
-
-  /** Returns the end of the member's log output. */
-  log(): string {
-    return readFileSync(join(this.#folder, `${this.#name}.log`), 'utf8').slice(-4000);
-  }
 }
 
 export interface EtcdClusterOptions {
@@ -85,10 +80,10 @@ export interface EtcdClusterOptions {
 
 export class EtcdCluster {
   readonly members: readonly Member[];
-  readonly #folder: string;
+  readonly folder: string;
 
   private constructor(folder: string, members: readonly Member[]) {
-    this.#folder = folder;
+    this.folder = folder;
     this.members = members;
   }
 
@@ -120,30 +115,9 @@ export class EtcdCluster {
     return this.members.map(({ url }) => url);
   }
 
-  /** Saves the data of a single-member cluster for restore(). */
-  async save(): Promise<void> {
-    const [member] = this.members;
-    await member.kill();
-    cpSync(join(this.#folder, 'm0'), join(this.#folder, 'saved'), { recursive: true });
-    await member.start();
-  }
-
-  /**
-   * Restores the saved data, like an etcdctl snapshot restore. Calls `meanwhile` while the member is down.
-   */
-  async restore<T>(meanwhile: () => T): Promise<T> {
-    const [member] = this.members;
-    await member.kill();
-    const result = meanwhile();
-    rmSync(join(this.#folder, 'm0'), { recursive: true });
-    renameSync(join(this.#folder, 'saved'), join(this.#folder, 'm0'));
-    await member.start();
-    return result;
-  }
-
   async stop(): Promise<void> {
     await Promise.all(this.members.map((member) => member.kill()));
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.folder, { recursive: true, force: true });
   }
 }
 

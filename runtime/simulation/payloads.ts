@@ -46,16 +46,6 @@ export function identityOf(payload: Uint8Array): Identity {
   return { thread: view.getUint32(0, true), sequence };
 }
 
-/** Like `identityOf`, but throws unless every byte of the payload matches its identity. */
-export function checkedIdentityOf(payload: Uint8Array): Identity {
-  const { thread, sequence } = identityOf(payload);
-  const expected = new Payloads(payload.length).make(thread, sequence);
-  const at = expected.findIndex((byte, i) => byte !== payload[i]);
-  if (at < 0) return { thread, sequence };
-  const values = `thread=${thread}, sequence=${sequence}, byte=${at} of ${payload.length}`;
-  throw new Error(`a payload is corrupt: ${values}`);
-}
-
 /** Hashes two numbers to a 32-bit integer. */
 export function mix(first: number, second: number): number {
   let hash = Math.imul(first + 1, 0x9e37_79b1) ^ Math.imul(second + 1, 0x85eb_ca77);

@@ -4,10 +4,10 @@ import { TangoError } from '../../common/tango-error.ts';
 import { IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
-import { attach } from '../open.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import { Tango } from '../tango.ts';
 import type { TangoHandle } from '../tango-handle.ts';
+import { attach } from './attach-log.ts';
 import { AttachedWorker } from './attached-worker.ts';
 import { LINKS, openLight } from './in-thread-log.ts';
 

@@ -13,10 +13,11 @@ import { IS_LONG, inLongRun, someOf } from '../../shared-memory/testing/amounts.
 import { errorOf } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { DataEntry, Position } from '../log/log-entry.ts';
-import { attach, open } from '../open.ts';
+import { open } from '../open.ts';
 import type { OpenOptions } from '../options/open-options.ts';
 import type { ProjectionChange } from '../recovery/projection-change.ts';
 import { Tango } from '../tango.ts';
+import { attach } from './attach-log.ts';
 import { AttachedWorker } from './attached-worker.ts';
 import { LINKS, openLight } from './in-thread-log.ts';
 

@@ -9,7 +9,7 @@ import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import { copyLog } from '../etcd/etcd-log.ts';
 import { appendText, type Opened, opened } from './cluster-contract.ts';
-import { EtcdCluster, etcdSuite } from './etcd-cluster.ts';
+import { EtcdCluster, etcdSuite, restoreCluster, saveCluster } from './etcd-cluster.ts';
 import { openIn, SHAPE } from './etcd-logs.ts';
 import { FaultyProxy } from './faulty-proxy.ts';
 
@@ -60,11 +60,11 @@ restored.after(() => cluster.stop());
 test('closes processes that have seen lost entries, and rejects their writes', async () => {
   const one = await open();
   await appendText(one.log, 'before');
-  await cluster.save();
+  await saveCluster(cluster);
   const other = await open();
   await appendText(other.log, 'lost');
   await one.log.sync();
-  const under = await cluster.restore(() => [
+  const under = await restoreCluster(cluster, () => [
     codeOf(appendText(one.log, 'during')),
     codeOf(one.log.trim(6)),
     codeOf(appendText(other.log, 'during')),
@@ -81,7 +81,7 @@ for (const count of [1, 3]) {
   inLongRun(test)(
     `a disconnected process detects the restore after ${count} new batches`,
     async () => {
-      await cluster.save();
+      await saveCluster(cluster);
       const link = await FaultyProxy.to(cluster.endpoints[0]);
       // Both writes take the same steps, so that even etcd's revisions match.
       const write = async (text: string, count: number): Promise<Opened> => {
@@ -93,7 +93,7 @@ for (const count of [1, 3]) {
       const one = await open([link.url]);
       assert.equal(textsOf(one), ['lost']);
       link.cut();
-      await cluster.restore(() => {});
+      await restoreCluster(cluster, () => {});
       const writer = await write('kept', count);
       link.restore();
       assert.is(await endOf(one), 'ERR_CLUSTER');
@@ -106,8 +106,8 @@ for (const count of [1, 3]) {
 test('processes continue if nothing that they have seen is lost', async () => {
   const one = await open();
   await appendText(one.log, 'before');
-  await cluster.save();
-  await cluster.restore(() => {});
+  await saveCluster(cluster);
+  await restoreCluster(cluster, () => {});
   await appendText(one.log, 'after');
   assert.equal([textsOf(one), one.seen.end, one.seen.lapses], [['before', 'after'], undefined, 0]);
 });
@@ -116,9 +116,9 @@ inLongRun(test)('a copy interrupted by a restore is not treated as complete', as
   const endpoints = { endpoints: cluster.endpoints, prefix };
   const copied = copyLog(endpoints, 'name', async (copy) => {
     await copy.append(1, Buffer.from('a'));
-    await cluster.save();
+    await saveCluster(cluster);
     await copy.append(1, Buffer.from('b'));
-    await cluster.restore(() => {});
+    await restoreCluster(cluster, () => {});
     await copy.complete(SHAPE, 0, async () => {});
   });
   assert.is(await codeOf(copied), 'ERR_CLUSTER');

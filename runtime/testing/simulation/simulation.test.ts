@@ -4,7 +4,7 @@
  */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { runSeeds } from '../../../actors/simulation/simulate-seeds.ts';
+import { runSeeds } from '../../../actors/testing/run-seeds.ts';
 import { amount } from '../../../shared-memory/testing/amounts.ts';
 import { HAND_OVER_EVENTS } from '../../simulation/simulated-hand-over.ts';
 import { RARE_EVENTS } from '../../simulation/simulated-observer.ts';

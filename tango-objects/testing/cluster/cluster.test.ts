@@ -6,7 +6,12 @@
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { EtcdAdmin } from '../../../runtime/cluster/testing/etcd-admin.ts';
-import { EtcdCluster, etcdSuite } from '../../../runtime/cluster/testing/etcd-cluster.ts';
+import {
+  EtcdCluster,
+  etcdSuite,
+  restoreCluster,
+  saveCluster,
+} from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
@@ -113,9 +118,9 @@ inLongRun(test)(
   async () => {
     const [one] = await openTwo();
     const map = await one.map('m');
-    await etcd.save();
+    await saveCluster(etcd);
     await map.set('a', 'lost');
-    await etcd.restore(() => one.kill('gateway'));
+    await restoreCluster(etcd, () => one.kill('gateway'));
     await until('the log has stopped', async () => {
       const code = await codeOf(() => map.set('a', 'later'));
       assert.ok(['ERR_CLUSTER', 'ERR_ACTOR_EXITED', 'ERR_TIMEOUT'].includes(code), code);

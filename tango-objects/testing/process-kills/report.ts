@@ -1,5 +1,5 @@
 /** The reports that a process sends about an on-disk log before it is killed. */
-import { checkedIdentityOf } from '../../../runtime/simulation/payloads.ts';
+import { checkedIdentityOf } from '../support/checked-identity.ts';
 
 export interface Transfer {
   readonly teller: string;

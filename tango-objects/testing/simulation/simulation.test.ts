@@ -1,7 +1,8 @@
 /** Tests objects in the simulator. `SEED=n` reproduces one seed, and `SEEDS=n` runs n seeds. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { runSeed, runSeeds } from '../../../actors/simulation/simulate-seeds.ts';
+import { runSeed } from '../../../actors/simulation/simulate-seeds.ts';
+import { runSeeds } from '../../../actors/testing/run-seeds.ts';
 import { amount, IS_LONG } from '../../../shared-memory/testing/amounts.ts';
 import { ROUND_EVENTS } from '../support/round-events.ts';
 import { simulateObjects } from './simulated-objects.ts';

@@ -7,7 +7,7 @@ import {
   type LoggedOperation,
 } from '../../../runtime/simulation/log-checker.ts';
 import { checkStream, scannedPositions } from '../../../runtime/simulation/log-scan.ts';
-import { checkedIdentityOf } from '../../../runtime/simulation/payloads.ts';
+import { checkedIdentityOf } from '../support/checked-identity.ts';
 import type { ClientRecord } from './object-client.ts';
 
 export const STREAMS = [1, 2, 3, 4] as const;

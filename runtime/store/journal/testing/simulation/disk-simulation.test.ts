@@ -1,7 +1,7 @@
 /** Runs the simulation of an on-disk log. SEED=n repeats one seed, and SEEDS=n sets the number of seeds. */
 import { ok } from 'node:assert/strict';
 import { suite } from 'uvu';
-import { runSeeds } from '../../../../../actors/simulation/simulate-seeds.ts';
+import { runSeeds } from '../../../../../actors/testing/run-seeds.ts';
 import { amount } from '../../../../../shared-memory/testing/amounts.ts';
 import { HAND_OVER_EVENTS } from '../../../../simulation/simulated-hand-over.ts';
 import { simulateDiskHandOver, simulateDiskLog } from './disk-simulation.ts';

@@ -1,6 +1,6 @@
 /** Runs the simulation of a shared store. SEED=n repeats one seed, and SEEDS=n sets the number of seeds. */
 import { suite } from 'uvu';
-import { runSeeds } from '../../../../../actors/simulation/simulate-seeds.ts';
+import { runSeeds } from '../../../../../actors/testing/run-seeds.ts';
 import { amount, IS_LONG } from '../../../../../shared-memory/testing/amounts.ts';
 import { simulateSharedHandOver, simulateSharedStore } from './shared-simulation.ts';
 import { LEASE_FAULTS } from './simulated-leases.ts';
