@@ -101,10 +101,8 @@ export class LogCopies {
       this.#incremental.get(to) ?? new module.IncrementalBackup(this.#log, to, name, onProgress);
     this.#incremental.set(to, backup);
     // A stalled step may outlast close(), and may still complete.
-    return unlessAborted(
-      inRootContext(() => backup.step(keepMs)),
-      leftLog,
-    ).catch((error) => {
+    const step = inRootContext(() => backup.step(keepMs));
+    return unlessAborted(step, leftLog).catch((error) => {
       throw leftLog.aborted ? withUnknownOutcome(openState.closedError()) : error;
     });
   }

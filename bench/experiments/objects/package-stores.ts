@@ -107,6 +107,7 @@ interface LmdbDatabase<V> {
   getValues(key: string): Iterable<V>;
   getRange(): Iterable<{ value: V }>;
   putSync(key: string, value: V): void;
+  removeSync(key: string, value: V): void;
   transaction(body: () => void): Promise<void>;
   resetReadTxn(): void;
   close(): Promise<void>;

@@ -17,7 +17,6 @@ import { PAYLOAD_BYTES_WORD } from '../../../shared-memory/entry-layout.ts';
 import { alignUp, joinWords, LONG_BYTES, WORD_BYTES } from '../../../shared-memory/words.ts';
 import { BATCH_HEADER_BYTES, BatchReader, FIRST, type FoundBatch } from '../format/batch.ts';
 import { FORMAT, type StoreShape } from '../format/store-shape.ts';
-import { BACKUP_FILE } from '../locks/store-directory.ts';
 
 interface Range {
   readonly first: number;
@@ -72,8 +71,7 @@ export function namesEndingAt(end: number, rest = '*'): string {
 /** Returns undefined for a foreign file. Throws ERR_UNSUPPORTED for a file of a later version. */
 export function parseName(name: string): BackupFile | undefined {
   const fields = NAME.exec(name)?.slice(1).map(Number);
-  if (BACKUP_FILE.test(name) && !name.endsWith('.v1'))
-    throw unknownFormat('backup', `file=${name}`);
+  if (/^\d{16}[\w-]*\.v(?!1$)\d+$/.test(name)) throw unknownFormat('backup', `file=${name}`);
   const [end, first, trimMark, time, before, after, source, steps, bytes] = fields ?? [];
   return fields && { end, first, trimMark, time, before, after, source, steps, bytes };
 }

@@ -159,7 +159,8 @@ export class BackupFolder {
       const { first = 0, trimMark } = chain.at(-1) ?? {};
       if (!wanted.delete(file) && !(!wanted.size && first === trimMark && file.end < first))
         continue;
-      if (wanted.size === 0) chain.push(file);
+      // A step that only trims is not merged, because a reader takes the first step at `end` for the last.
+      if (wanted.size === 0 && !(file.first === file.end && isMergeable(file))) chain.push(file);
       const parent = this.parentOf(file);
       if (parent !== undefined) wanted.add(parent);
       used.add(file);

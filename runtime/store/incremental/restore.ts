@@ -32,18 +32,13 @@ const ATTEMPTS_MAX = 3;
  * Writes the newest state up to `atMs` to a new store, and resolves to a text report. Without `to`, the
  * report lists the times that can be restored, according to the names of the files.
  */
-export async function restore(
-  directory: string,
-  to?: string,
-  atMs = Infinity,
-  report?: ReportProgress,
-) {
+export async function restore(from: string, to?: string, atMs = Infinity, report?: ReportProgress) {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await tryRestore(await logsIn(directory, report), to, atMs);
+      return await tryRestore(await logsIn(from, report), to, atMs);
     } catch (error) {
       const isMissing = codeOf((error as Error).cause ?? error) === 'ENOENT';
-      if (!isMissing || attempt === ATTEMPTS_MAX) throw directoryError(directory, error);
+      if (!isMissing || attempt === ATTEMPTS_MAX) throw directoryError(from, error);
     }
   }
 }

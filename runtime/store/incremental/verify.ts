@@ -4,7 +4,7 @@ import { TangoError } from '../../../common/tango-error.ts';
 import { count } from '../../../common/text/numbers.ts';
 import type { ReportProgress } from '../../../common/text/progress.ts';
 import { directoryError } from '../locks/store-directory.ts';
-import { nameOf, namesEndingAt } from './backup-file.ts';
+import { type BackupFile, nameOf, namesEndingAt } from './backup-file.ts';
 import { BackupFolder, ignoreMissing } from './backup-folder.ts';
 import { describe, logsIn } from './restore.ts';
 
@@ -46,15 +46,16 @@ async function verifyFolder({ path, context }: BackupFolder) {
   }
 }
 
-/** Names the first missing file. Files that precede the oldest complete state may have expired. */
+/** Names the first missing file, unless it may have expired, or been merged. */
 function missingIn(folder: BackupFolder): string[] {
-  const complete = folder.complete();
-  const lost = folder.files.slice(folder.files.indexOf(complete[0]) + 1).find((file) => {
-    // A merged file may have a complete last step, but its first step always needs a parent.
-    if (complete.includes(file)) return file.steps > 1 && !folder.parentOf(file);
-    // A merged file, or the step of another writer, may have replaced the file.
-    return !complete.some(({ first, end }) => first < file.end && file.end <= end);
+  const [{ files }, complete] = [folder, folder.complete()];
+  const startOf = (file?: BackupFile) => (file ? folder.chainOf(file, 0).at(-1)!.first : 0);
+  const lost = files.slice(files.indexOf(complete[0]) + 1).find((file) => {
+    // The first step of a merged file always needs a parent. An overlapped file may be a dead end.
+    const hasGap = complete.includes(file)
+      ? file.steps > 1 && !folder.parentOf(file)
+      : !complete.some(({ first, end }) => first < file.end && file.first <= end);
+    return (hasGap && startOf(file) > files[0].end) || file.end > (complete.at(-1)?.end ?? -1);
   });
-  if (folder.files.length === 0) return ['*'];
-  return lost ? [namesEndingAt(folder.chainOf(lost, 0).at(-1)!.first)] : [];
+  return lost || files.length === 0 ? [namesEndingAt(startOf(lost))] : [];
 }

@@ -24,8 +24,9 @@ export interface StoreDirectory {
   readonly folder: DiskFolder;
 }
 
-/** The names in an incremental backup of any version (docs/reference/format.md#incremental-backups). */
-export const [BACKUP_FOLDER, BACKUP_FILE] = [/^log-[0-9a-f]{8}-\d+$/, /^\d{16}[\w-]*\.v\d+$/];
+/** The names in an incremental backup (docs/reference/format.md#incremental-backups). */
+export const BACKUP_FOLDER = /^log-[0-9a-f]{8}-\d+$/;
+const BACKUP_FILE = /^\d{16}(?:-\d+){8,}\.v\d+$/;
 
 export function hasStore(directory: string): boolean {
   return existsSync(join(directory, STORE_NAME));
@@ -33,13 +34,17 @@ export function hasStore(directory: string): boolean {
 
 /** Returns whether the directory has an incremental backup, or is the subfolder of one, and has no store. */
 export function isIncrementalBackup(directory: string): boolean {
-  const has = (path: string, isWanted: (name: string) => boolean): boolean => {
-    let isFound = false;
-    return succeeds(() => (isFound = readdirSync(path).some(isWanted))) && isFound;
-  };
   const isFile = (name: string) => BACKUP_FILE.test(name);
   const isLog = (name: string) => BACKUP_FOLDER.test(name) && has(join(directory, name), isFile);
   return !hasStore(directory) && has(directory, (name) => isFile(name) || isLog(name));
+}
+
+function has(directory: string, isWanted: (name: string) => boolean): boolean {
+  try {
+    return readdirSync(directory).some(isWanted);
+  } catch {
+    return false;
+  }
 }
 
 export function checkIsNoBackup(path: string, code: TangoErrorCode = 'ERR_INVALID_ARGUMENT'): void {

@@ -114,6 +114,23 @@ test('verify raises no false alarm after merges and expiry, or in a growing copy
   assert.equal(await problemsIn(backup), []);
 });
 
+test('verify accepts an old step of another writer whose parent has expired', async () => {
+  const [tango, backup, other] = [
+    await logs.openWithThreads(),
+    temporaryDirectory(),
+    temporaryDirectory(),
+  ];
+  for (const [i, to] of [backup, other, backup].entries()) await steps(tango, to, i + 1);
+  const [parent] = filesIn(backup);
+  fs.cpSync(other, backup, { recursive: true });
+  await tango.vacuum();
+  await steps(tango, backup, 4);
+  fs.rmSync(parent);
+  assert.equal(await problemsIn(backup), []);
+  fs.rmSync(filesIn(backup)[2]);
+  assert.equal(await problemsIn(backup), missing(parent));
+});
+
 test('verify passes while steps remove the files that it has listed', async () => {
   using target = new WatchedTarget();
   const tango = await logs.openWithThreads();
@@ -201,7 +218,7 @@ test('open() and a full backup reject a backup with a message that names restore
 test('a directory with similar names, or with a store, is not a backup', async () => {
   const { directory } = logs;
   fs.mkdirSync(join(directory, 'log-20270131-1'));
-  for (const name of ['log-20270131-1/access', 'log-20270131-2'])
+  for (const name of ['log-20270131-1/access', 'log-20270131-2', '1767225600000000-report.v2'])
     fs.writeFileSync(join(directory, name), '');
   const [tango, backup] = [await logs.openWithThreads({ directory }), temporaryDirectory()];
   await steps(tango, backup, 1);

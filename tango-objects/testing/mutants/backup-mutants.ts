@@ -12,7 +12,30 @@ type Row = readonly [what: string, file: string, from: string, to: string, words
 
 /** The mutants, by the test file that catches them. `words` selects the test. */
 const ROWS: Readonly<Record<string, readonly Row[]>> = {
+  histories: [
+    [
+      'merges a step that only trims',
+      FOLDER,
+      'file.first === file.end && isMergeable(file)',
+      'false',
+      'only trims',
+    ],
+  ],
   operation: [
+    [
+      'counts an expired branch as missing',
+      VERIFY,
+      'startOf(file) > files[0].end',
+      'true',
+      'another writer',
+    ],
+    [
+      'is verified without its newest state',
+      VERIFY,
+      ' || file.end > (complete.at(-1)?.end ?? -1)',
+      '',
+      'another writer',
+    ],
     ['is verified without its sizes', VERIFY, 'await folder.checkSizes();', '', 'every byte'],
     ['is verified without its gaps', VERIFY, 'missingIn(folder);', '[];', 'behind later states'],
     [
