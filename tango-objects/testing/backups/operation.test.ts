@@ -75,6 +75,16 @@ test('verify notes a missing first file, which an interrupted expiry also leaves
   }
 });
 
+test('verify accepts old files that have expired out of order', async () => {
+  const [tango, backup] = [await logs.openWithThreads(), temporaryDirectory()];
+  await steps(tango, backup, 1, 4);
+  await (await tango.map('map')).set('n', 0);
+  await tango.vacuum();
+  await steps(tango, backup, 5);
+  for (const i of [2, 0]) fs.rmSync(filesIn(backup)[i]);
+  assert.equal(await problemsIn(backup), []);
+});
+
 test('verify needs the parent of a merged file whose last step is complete', async () => {
   const [tango, backup] = [await logs.openWithThreads(), temporaryDirectory()];
   await steps(tango, backup, 1);
@@ -83,6 +93,8 @@ test('verify needs the parent of a merged file whose last step is complete', asy
     for (let i = 0; i < 150 && n === 2; i++) tango.log.appendSync(Buffer.alloc(60_000));
     await steps(tango, backup, n);
   }
+  const other = temporaryDirectory();
+  await tango.backup(other, STEP);
   await trimmingStep(tango, backup, 5);
   await tango.vacuum();
   await steps(tango, backup, 6, 24);
@@ -90,6 +102,10 @@ test('verify needs the parent of a merged file whose last step is complete', asy
   assert.equal([fieldsOf(merged).steps, await problemsIn(backup)], [3, []]);
   fs.rmSync(large);
   assert.equal(await problemsIn(backup), missing(large));
+  // The full copy of another writer may precede a merged file whose parent has expired.
+  fs.rmSync(filesIn(backup)[0]);
+  fs.cpSync(other, backup, { recursive: true });
+  assert.equal(await problemsIn(backup), []);
 });
 
 test('verify raises no false alarm after merges and expiry, or in a growing copy', async () => {

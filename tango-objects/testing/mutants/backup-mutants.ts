@@ -27,7 +27,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
       VERIFY,
       'startOf(file) > files[0].end',
       'true',
-      'another writer',
+      'parent of a merged',
     ],
     [
       'is verified without its newest state',
@@ -48,9 +48,9 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     [
       'counts expired files as missing',
       VERIFY,
-      'folder.files.indexOf(complete[0]) + 1',
+      'files.indexOf(complete[0]) + 1',
       '0',
-      'no false alarm',
+      'out of order',
     ],
     [
       'counts merged files as missing',
