@@ -338,7 +338,7 @@ commands('a missing store or file is an error, and nothing is created', async ()
 
 commands('reports a usage error in one sentence', async () => {
   for (const [args, message] of [
-    [['verify'], 'verify needs an argument: directory of a store, as given to open({ directory })'],
+    [['verify'], 'verify needs an argument: directory of a store, or of an incremental backup'],
     [['inspect', ''], 'the directory path must not be empty'],
     [['import', '', 'a'], 'the directory path must not be empty'],
     [['verify', 'a', 'b'], 'verify takes one argument, but got "a" "b"'],
