@@ -1,6 +1,7 @@
 /** The `tangolog` program. The build writes dist/bench/tangolog.js, which calls runIfMain(). */
-import { realpathSync } from 'node:fs';
+import { realpathSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { Command, CommanderError } from 'commander';
 import type { BenchOptions } from '../bench/experiments/bench-command.ts';
@@ -25,7 +26,19 @@ A sweep measures every combination of a workload's knobs several times and write
 export async function runIfMain(url: string): Promise<void> {
   // Compare real paths, because a package manager runs the module through a symbolic link.
   if (process.argv[1] === undefined || realpathSync(process.argv[1]) !== fileURLToPath(url)) return;
-  for (const stream of [process.stdout, process.stderr]) stream.on('error', onBrokenOutput);
+  for (const stream of [process.stdout, process.stderr]) {
+    stream.on('error', onBrokenOutput);
+    if ((stream as object) instanceof Socket) continue;
+    // Node ignores a short write to a redirected file, and discards the output for a block device.
+    stream._write = (bytes: Buffer, _encoding, done) => {
+      try {
+        writeFileSync(stream.fd, bytes);
+        done();
+      } catch (error) {
+        done(error as Error);
+      }
+    };
+  }
   process.exitCode = await tangolog(process.argv.slice(2));
 }
 

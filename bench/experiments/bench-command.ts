@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { extname } from 'node:path';
 import { Tinypool } from 'tinypool';
+import { descriptorAt, writeTo } from '../../common/descriptors.ts';
 import { interruptible } from '../../common/interrupts.ts';
 import { describeMachine, readMachine } from '../../common/text/machine.ts';
 import { Progress } from '../../common/text/progress.ts';
@@ -64,7 +65,7 @@ export async function benchCommand(
   let isFile = false;
   try {
     // Check BEFORE the measurements, which take minutes.
-    if (json !== undefined) isFile = await checkWritable(json);
+    if (json !== undefined && descriptorAt(json) === undefined) isFile = await checkWritable(json);
   } catch (error) {
     const { message } = error as Error;
     printError(`cannot write the results: json=${JSON.stringify(json)}: ${message}`);
@@ -79,13 +80,14 @@ export async function benchCommand(
     // The document records the machine only once.
     const results = runs.map(({ machine: _machine, ...run }) => run);
     const document = { machine, date: machine.date, ...commit, results };
-    await writeFile(path, `${JSON.stringify(document, null, 2)}\n`);
+    const [text, descriptor] = [`${JSON.stringify(document, null, 2)}\n`, descriptorAt(path)];
+    await (descriptor === undefined ? writeFile(path, text) : writeTo(descriptor, text));
   };
   const size = options.quick ? 'quick' : options.full ? 'full' : 'default';
   const tasks = chosen.map((name): ExperimentTask => ({ name, size, parameters, share }));
   const exitCode = await runAll(tasks, print, printError, async (run) => {
     runs.push(run);
-    // A pipe cannot be rewritten, so it gets a single document at the end.
+    // A pipe or a descriptor cannot be rewritten, so it gets a single document at the end.
     if (json !== undefined && isFile) await write(json);
   });
   // If the run was interrupted before its first result, do not overwrite older results.

@@ -1,6 +1,7 @@
 /** The command `tangolog export`, which writes either all objects or, with `--map`, CSV or JSON records. */
 import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
+import { descriptorAt } from '../../common/descriptors.ts';
 import { NO_ESCAPE_FLAG } from '../../common/text/csv.ts';
 import { count } from '../../common/text/numbers.ts';
 import { UsageError, wordOption } from '../../common/text/option-values.ts';
@@ -31,6 +32,7 @@ export function exportCommand(onExit: (code: number) => void): Command {
     .option('--map <name>', 'write only this map, for other tools', nameOption('--map'))
     .option('--format <name>', 'csv or jsonl (default: by the file name, or jsonl)', formatOf)
     .option('--fields <names>', 'the fields to write, in this order: key,name', fieldsOf)
+    .option('--bom', 'start CSV with a byte-order mark, which Excel needs for UTF-8')
     .option(...NO_ESCAPE_FLAG)
     .addHelpText('after', `${EXPORT_HELP}\n${parts.OPEN_HELP}\n${parts.EXIT_HELP}`)
     .action((directory: string, file: string | undefined, flags: ExportFlags) =>
@@ -46,32 +48,34 @@ async function runExport(directory: string, file: string | undefined, flags: Exp
   const options = mapOptionsOf(flags, extension);
   const { exportStore } = await import('./export-store.ts');
   const toTarget = (await import('./export-target.ts')).exportTarget(directory, file, flags.gzip);
+  const descriptor = file === undefined ? 1 : descriptorAt(file);
   const run = (report?: ReportProgress) =>
     toTarget(async (write) => {
       const exported = await exportStore(directory, write, report, options);
-      if (file !== undefined) checkMayReplace(file, exported);
+      if (file !== undefined && descriptor === undefined) checkMayReplace(file, exported);
       return exported;
     });
-  // On a terminal, the progress line would overwrite the exported lines.
-  const isOnTerminal = file === undefined && process.stdout.isTTY;
-  const exported = await (isOnTerminal ? run() : withProgress(parts.OPENING, run));
+  // The progress would become part of the export or, on a terminal, overwrite it.
+  const isMixed = descriptor === 2 || (descriptor === 1 && process.stdout.isTTY);
+  const exported = await (isMixed ? run() : withProgress(parts.OPENING, run));
   const note = 'note: despite its name, the file has all objects as JSON lines; for one map';
   if (!options && OTHER_FORMAT.test(extension)) console.error(`${note} as CSV, use --map NAME`);
   for (const line of exportWarnings(exported)) console.error(line);
   const what = count(exported.objects, options ? 'record' : 'object');
-  if (file !== undefined) parts.print(`exported ${what} to ${file}`);
+  if (descriptor !== 1) parts.print(`exported ${what} to ${file}`);
   return omissionsOf(exported).length === 0;
 }
 
 /** Returns undefined without `--map`. Throws UsageError if the flags are incomplete. */
 function mapOptionsOf(flags: ExportFlags, extension: string): MapExportOptions | undefined {
-  const { map, fields, escapeFormulas, format = extension.replace('ndjson', 'jsonl') } = flags;
+  const { map, fields, bom, escapeFormulas, format = extension.replace('ndjson', 'jsonl') } = flags;
   if (map === undefined) {
-    if (!flags.format && !fields && escapeFormulas) return undefined;
-    throw new UsageError(`--format, --fields and ${NO_ESCAPE_FLAG[0]} need --map NAME`);
+    if (!flags.format && !fields && !bom && escapeFormulas) return undefined;
+    throw new UsageError(`--format, --fields, --bom and ${NO_ESCAPE_FLAG[0]} need --map NAME`);
   }
+  if (bom && format === 'jsonl') throw new UsageError('--bom applies only to --format csv');
   if (format === 'csv' || format === 'jsonl')
-    return { map, format, escapeFormulas, fields: fields?.filter(Boolean) };
+    return { map, format, bom, escapeFormulas, fields: fields?.filter(Boolean) };
   throw new UsageError('the file name must end in .csv or .jsonl, or --format must be given');
 }
 

@@ -1,11 +1,14 @@
-/** The output of an export: standard output, or a file that appears atomically when it is complete. */
+/** The output of an export: an inherited descriptor, or a file that appears atomically once complete. */
 import { once } from 'node:events';
-import { existsSync, renameSync, rmSync, statSync } from 'node:fs';
-import { type FileHandle, open, rm } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { existsSync, fstatSync, fsyncSync, renameSync, rmSync, statSync } from 'node:fs';
+import { open, rm } from 'node:fs/promises';
+import { constants } from 'node:os';
+import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
+import { descriptorAt, writeTo } from '../../common/descriptors.ts';
 import { SIGNALS } from '../../common/interrupts.ts';
+import { randomHex } from '../../common/random.ts';
 import { UsageError } from '../../common/text/option-values.ts';
 import { retryWhileBusy } from '../../runtime/store/files/busy-files.ts';
 import { DiskFolder } from '../../runtime/store/files/disk-folder.ts';
@@ -37,24 +40,25 @@ const WINDOWS_DEVICE = /^\\\\\.\\(?:pipe\\|nul$)/i;
  */
 export function exportTarget(directory: string, file?: string, isZipped = false): Target {
   if (file === undefined)
-    return (produce) => (isZipped ? withGzip(writeToStdout, produce) : produce(writeToStdout));
+    return (produce) => toDescriptor(1, '-', (write) => withGzip(isZipped, produce, write));
+  const descriptor = descriptorAt(file);
   const isDevice = WINDOWS_DEVICE.test(file);
-  const path = isDevice ? file : realPathOf(file);
+  const isNameless = descriptor !== undefined && fstatSync(descriptor).nlink === 0;
+  const path = isDevice || isNameless ? file : realPathOf(file);
   if (!isDevice && isWithin(dirname(path), directory)) {
     throw new UsageError(`the file must be outside the store's directory: file=${file}`);
   }
-  // A pipe or a device cannot be replaced by renaming, so it is written directly. On macOS,
-  // `/dev/stdout` resolves to `/dev/fd/1` even if the output is a regular file.
-  const isSpecial =
-    isDevice || path.startsWith('/dev/fd/') || (existsSync(path) && !statSync(path).isFile());
+  // A pipe or a device cannot be replaced by renaming, so it is written directly.
+  const isSpecial = isDevice || (existsSync(path) && !statSync(path).isFile());
   const toPath = isSpecial ? toFile : replaceAtomically;
   const log = join(directory, STORE_NAME);
   if (!isSpecial && (path === realPathOf(log) || isStoreFile(path)))
     throw new UsageError(`the file holds a store: file=${file}; choose another name`);
   const ownership = isSpecial ? undefined : ownershipOfExport(path, log);
   const isGzip = isZipped || /\.gz$/i.test(path);
-  return (produce) =>
-    toPath(path, file, (write) => (isGzip ? withGzip(write, produce) : produce(write)), ownership);
+  return descriptor === undefined
+    ? (produce) => toPath(path, file, (write) => withGzip(isGzip, produce, write), ownership)
+    : (produce) => toDescriptor(descriptor, file, (write) => withGzip(isGzip, produce, write));
 }
 
 /** A file that is replaced passes on its ownership. A new file is no more readable than the store's file. */
@@ -68,12 +72,16 @@ export function reasonOf(error: unknown): string {
   return (error as Error).message.replace(/, \w+(?: '.*')?$/s, '');
 }
 
-async function writeToStdout(piece: string | Uint8Array): Promise<void> {
-  if (!process.stdout.write(piece)) await once(process.stdout, 'drain');
+async function toDescriptor<T>(descriptor: number, name: string, produce: Producer<T>): Promise<T> {
+  const result = await produce((piece) => writeTo(descriptor, piece).catch(failure(name)));
+  // A network file system may report a full disk only now.
+  if (process.platform !== 'win32' && fstatSync(descriptor).isFile()) fsyncSync(descriptor);
+  return result;
 }
 
-/** Calls `produce` with a write function that compresses its input and passes the result to `write`. */
-async function withGzip<T>(write: Write, produce: Producer<T>): Promise<T> {
+/** If `isGzip`, compresses what `produce` writes before it reaches `write`. */
+async function withGzip<T>(isGzip: boolean, produce: Producer<T>, write: Write): Promise<T> {
+  if (!isGzip) return await produce(write);
   const gzip = createGzip();
   const written = pipeline(gzip, async (pieces: AsyncIterable<Uint8Array>) => {
     for await (const piece of pieces) await write(piece);
@@ -100,11 +108,14 @@ async function replaceAtomically<T>(
   produce: Producer<T>,
   ownership?: Ownership,
 ): Promise<T> {
-  const unfinished = join(dirname(path), `.${basename(path)}.${process.pid}.unfinished`);
+  // A pid is not unique among containers.
+  const unfinished = join(dirname(path), `.export.${randomHex(8)}.unfinished`);
   const onSignal = (signal: NodeJS.Signals): void => {
     rmSync(unfinished, { force: true });
     // Resend the signal, which now has its default effect. Windows cannot send SIGHUP.
     process.kill(process.pid, process.platform === 'win32' ? 'SIGTERM' : signal);
+    // Process 1 of a container ignores that signal.
+    process.exit(128 + constants.signals[signal]);
   };
   for (const signal of SIGNALS) process.once(signal, onSignal);
   try {
@@ -125,12 +136,18 @@ function install(unfinished: string, path: string, name: string): void {
   } catch (error) {
     // A folder that may be written but not read cannot be opened for syncing.
     const { code, syscall } = error as NodeJS.ErrnoException;
-    if (code !== 'EACCES' || syscall !== 'open') throw new Error(describeFailure(name, error));
+    if (code !== 'EACCES' || syscall !== 'open') failure(name)(error);
   }
 }
 
-function describeFailure(name: string, error: unknown): string {
-  return `the file cannot be written: file=${name}: ${reasonOf(error)}`;
+/** Returns a function that throws a system error again, with the name of the file. */
+function failure(name: string, Class: new (text: string) => Error = Error) {
+  return (error: unknown): never => {
+    // A file that is mounted by itself, or is in a read-only folder, may still be writable.
+    const isFixed = /^E(?:BUSY|ROFS|ACCES|PERM):/.test(reasonOf(error)) && existsSync(name);
+    const remedy = isFixed ? '; if it cannot be replaced, export to - and redirect the output' : '';
+    throw new Class(`the file cannot be written: file=${name}: ${reasonOf(error)}${remedy}`);
+  };
 }
 
 async function toFile<T>(
@@ -139,16 +156,10 @@ async function toFile<T>(
   produce: Producer<T>,
   ownership?: Ownership,
 ): Promise<T> {
-  const file: FileHandle = await open(path, 'w', ownership && PRIVATE_MODE).catch((error) => {
-    throw new UsageError(describeFailure(name, error));
-  });
+  const file = await open(path, 'w', ownership && PRIVATE_MODE).catch(failure(name, UsageError));
   try {
     if (ownership !== undefined) copyOwnership(file.fd, ownership);
-    const result = await produce((piece) =>
-      file.appendFile(piece).catch((error) => {
-        throw new Error(describeFailure(name, error));
-      }),
-    );
+    const result = await produce((piece) => file.appendFile(piece).catch(failure(name)));
     // Sync BEFORE the file replaces an older export.
     if ((await file.stat()).isFile()) await file.sync();
     return result;

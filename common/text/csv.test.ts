@@ -18,6 +18,8 @@ test('escapes text that a spreadsheet would run, but no number', () => {
   assert.is(csv.note, undefined);
   for (const text of FORMULAS) assert.is(csv.format([[text]]), `'${text}\r\n`);
   for (const text of ['\ta', '\ra', '\na']) assert.is(csv.format([[text]]), `"'${text}"\r\n`);
+  for (const text of ['\0a', '\0=1', '\0\0+1', ' \0 @a'])
+    assert.is(csv.format([[text]]), `'${text}\r\n`);
   assert.match(csv.note ?? '', '--no-escape-formulas');
 });
 

@@ -12,8 +12,8 @@ export const NO_ESCAPE_FLAG = [
 const NOTE =
   'an apostrophe was put before CSV text that a spreadsheet would run as a formula; ' +
   `for an exact copy, use ${NO_ESCAPE_FLAG[0]}`;
-/** Some spreadsheets trim a cell first, and some accept the full-width forms of the signs. */
-const FORMULA = /^(?:[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20])/;
+/** Some spreadsheets first trim a cell and remove its NULs, and some accept full-width signs. */
+export const FORMULA = /^(?:[\t\r\n\0]|[\s\0]*[=+\-@\uff1d\uff0b\uff0d\uff20])/;
 
 export class CsvWriter {
   readonly #escapesFormulas: boolean;

@@ -139,7 +139,7 @@ function installStandIn(): void {
   if (existsSync(target)) return;
   // Resolve from the parent of `dist`, where only the real uvu is visible.
   const uvu = createRequire(join(DIST, '..', 'package.json')).resolve('uvu');
-  const draft = `${target}-${process.pid}`;
+  const draft = `${target}-${crypto.randomUUID()}`;
   const exports = { '.': './index.js', './assert': './uvu/assert/index.mjs' };
   const index = `import * as uvu from './uvu/dist/index.mjs';
 export const { exec, suite, test } = globalThis.observeUvu?.(uvu) ?? uvu;`;

@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { assertRejected, assertValues, chunksOf, read, typed } from '../testing/record-readers.ts';
+import { fieldsOf } from './record-flags.ts';
 
 const NO_KEY = { key: undefined };
 const FIELDS = { fields: ['id', 'name'] };
@@ -26,7 +27,6 @@ test('rejects a first row that is evidently a record, unless it is named as the 
     'Ann,https://example.com/a\nBob,https://example.com/b\n',
     `${'a'.repeat(32)},Ann\n${'b'.repeat(32)},Bob\n`,
     '1949-01,112\n1949-02,118\n',
-    'Ann,admin,yes,Oslo\nBob,admin,no,Oslo\nCy,user,yes,Rome\n',
     'the,2.5179324,1.29119,0.67111254\nand,1.9710809,2.31595,0.5838801\n',
     '1,Pen,9.5,2026-01-01\n2,Ink,10,2026-01-02\n',
     '1,n/d,2026-01-01\n2,10,2026-01-02\n',
@@ -68,6 +68,45 @@ test('accepts a header that has numbers or dates', async () => {
     assert.is((await read(chunksOf(text), NO_KEY)).values.length, 2, text);
   await assertValues('id,0.5\na,1.5\n', [{ id: 'a', 0.5: '1.5' }]);
   await assertValues('0,1\n1,a\n', [{ 0: '1', 1: 'a' }], { key: '0' });
+});
+
+test('takes a row of words that recur below it for the header, with a note', async () => {
+  for (const [text, options] of [
+    ['Name,Email,Phone,Post\nAnn,Email,,Post\nBob,,Phone,\n', NO_KEY],
+    ['id,English,Deutsch,Norsk\nyes,yes,ja,ja\nlanguage,English,Deutsch,Norsk\n', NO_KEY],
+    ['Ann,admin,yes,Oslo\nBob,admin,no,Oslo\nCy,user,yes,Rome\n', NO_KEY],
+    ['7,admin,yes,Oslo\n3,admin,no,Oslo\n5,user,yes,Rome\n', { key: '7' }],
+  ] as const) {
+    const { values, notes } = await read(chunksOf(text), options);
+    assert.is(values.length, 2, text);
+    assert.match(notes.join(), /line 1 is the header.*--fields/);
+  }
+});
+
+test('notes a second delimiter that fits equally well', async () => {
+  for (const [text, options, delimiters] of [
+    ['1,text/html;q=1\n2,text/plain;q=2\n', FIELDS, '";", but ","'],
+    ['1;2,5\n', FIELDS, '";", but ","'],
+    ['1,a|b\n2,c|d\n', FIELDS, '",", but "|"'],
+    ['no;kg,net\nx;2,5\n', NO_KEY, '";", but ","'],
+    ['1,text/html;q=1\n2,text/plain\n', FIELDS, undefined],
+    ['1,a;b;c\n', FIELDS, undefined],
+    ['1,text/html;q=1\n', { ...FIELDS, delimiter: ',' }, undefined],
+  ] as const) {
+    const { notes } = await read(chunksOf(text), options);
+    assert.is(/split at (.*) fits .*--delimiter/.exec(notes.join('\n'))?.[1], delimiters, text);
+  }
+});
+
+test('--fields does not split a name or a step of a path that is in quotes', () => {
+  for (const [text, names] of [
+    ['id, "last, first" ,"a ""b"", c",', ['id', 'last, first', 'a "b", c', '']],
+    ['"a.b",size."max.width"', ['"a.b"', 'size."max.width"']],
+    ['size."w,h",at,"a,b"."c"', ['size."w,h"', 'at', '"a,b"."c"']],
+    ['width 5",height 3"', ['width 5"', 'height 3"']],
+    ['"open,b', ['"open', 'b']],
+  ] as const)
+    assert.equal(fieldsOf(text), names);
 });
 
 test('names --fields wherever a missing header may be the cause', async () => {

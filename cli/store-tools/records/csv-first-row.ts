@@ -18,18 +18,15 @@ export function checkIsHeader(first: SampleRow, below: readonly SampleRow[]): vo
   const cells = first.cells.map((cell) => cell.trim());
   const columns = cells.map((_, column) => below.map((row) => row.cells[column]?.trim() ?? ''));
   const kinds = cells.map((cell, column) => sharedKind(cell, columns[column]));
-  const recurs = (column: number, offset = 0) => columns[column + offset]?.includes(cells[column]);
-  // In a table of pairs, the names in the header are the values of every column.
-  const isCategory = (kind: string | undefined, column: number): boolean =>
-    kind === 'word' && recurs(column) && !recurs(column, -1) && !recurs(column, 1);
+  const recurs = columns[0].includes(cells[0]);
+  // Words that recur below their heading are no sign: in a survey, a ticked cell repeats its heading.
   const signs = [
     ...['date', 'month', 'identifier'].map((kind) => kinds.includes(kind)),
-    kinds.includes('fraction') && (!areLevels(cells) || recurs(0)),
-    kinds.filter(isCategory).length > 2,
+    kinds.includes('fraction') && (!areLevels(cells) || recurs),
     startsCount(cells, columns[0]),
   ];
   // Programs leave the name of a column of row labels empty.
-  const isDoubtful = kinds.includes(undefined) || !below[0] || (cells[0] === '' && !recurs(0));
+  const isDoubtful = kinds.includes(undefined) || !below[0] || (cells[0] === '' && !recurs);
   if (signs.filter(Boolean).length < (isDoubtful ? 2 : 1)) return;
   const line = first.start + 1;
   const remedy = `${NO_HEADER_REMEDY}; if this line is the header, use --header-line ${line}`;

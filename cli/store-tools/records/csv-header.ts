@@ -21,9 +21,12 @@ interface Candidate extends Header {
 }
 
 /** Finds the header by the names in `--key`, or else by the shape of the rows and the names in `--type`. */
-export function findHeader(head: string, options: RecordOptions): Header {
+export function findHeader(head: string, options: RecordOptions, note: Note): Header {
   const { key, type, fields, delimiter = ',', quotes = true } = options;
   const lines = head.slice(0, HEAD_LENGTH_MAX).split(LINE_BREAKS, HEAD_LINES_MAX);
+  // An export is guessed at only if a spreadsheet has changed its delimiter, or it has gained a title.
+  const [own] = options.exported && !fields ? sampleRows(lines, { delimiter, quotes }) : [];
+  if (own?.cells.includes('key')) return { dialect: { delimiter, quotes }, skipped: own.start };
   // A name such as `1` may be meant as a column's number, and then matches a cell of the first record.
   const checked = (header: Header, names: string): Header => {
     const isDoubtful = header.skipped === 0 && /^[\d,]+$/.test(names) && !options.headerLine;
@@ -35,7 +38,7 @@ export function findHeader(head: string, options: RecordOptions): Header {
     const named = type && !fields ? headerWith([...type.keys()], lines, options) : undefined;
     if (type && named && named.width > 1) return checked(named, [...type.keys()].join());
     const isCut = head.length > HEAD_LENGTH_MAX && lines.length > 1;
-    return headerByShape(isCut ? lines.slice(0, -1) : lines, options);
+    return headerByShape(isCut ? lines.slice(0, -1) : lines, options, note);
   }
   const [whole, names] = [headerWith([key], lines, options), splitKey(key)];
   const split = names.length > 1 ? headerWith(names, lines, options) : undefined;
@@ -126,14 +129,14 @@ export function defaultName(column: number, header: ReadonlySet<string>): string
 }
 
 /**
- * Returns the field name of each column, or '' for a column without a name. A column that `--key` or
+ * Returns the field name of each column, or undefined for a column without a name. A column that `--key` or
  * `--type` refers to gets the spelling of that flag.
  */
 export function nameColumns(
   cells: readonly string[],
   options: RecordOptions,
   note: Note,
-): string[] {
+): (string | undefined)[] {
   const names = cells.map((cell) => (options.exported ? cell : cell.trim()));
   const used = new Set(names);
   const written = names.map((name, column) => name || defaultName(column, used));
@@ -143,6 +146,8 @@ export function nameColumns(
     // A path such as `address.since` leads into a JSON cell.
     if (!used.has(name) && options.type?.get(name.split('.')[0]) === 'json' && name.includes('.'))
       continue;
+    // An empty map has no columns but `key`. If there are records, FieldConverter reports the name.
+    if (options.exported && name !== 'key' && !hasName(written, name)) continue;
     const column = findColumn(written, name, keyNames.includes(name) ? '--key' : '--type');
     if (chosen.has(column))
       throw inputError(`the flags spell one field as ${show(names[column])} and as ${show(name)}`);
@@ -157,7 +162,9 @@ export function nameColumns(
     if (seen.has(name)) throw inputError(`the header has the field ${show(name)} twice; ${remedy}`);
     if (name !== '') seen.add(name);
   }
-  return names;
+  // An exported record may have one field with an empty name.
+  const isExact = options.exported && !options.fields && names.filter((one) => !one).length === 1;
+  return names.map((name) => (name !== '' || isExact ? name : undefined));
 }
 
 /** Returns the names that `--key` refers to. A column with the flag's whole text takes precedence. */

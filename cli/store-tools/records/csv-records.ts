@@ -1,5 +1,6 @@
 /** Reads the records of a CSV or TSV file: one object per row, with the field names of the header. */
 import { show } from '../../../common/arguments.ts';
+import { FORMULA, NO_ESCAPE_FLAG } from '../../../common/text/csv.ts';
 import { count } from '../../../common/text/numbers.ts';
 import { NO_HEADER_REMEDY } from './csv-first-row.ts';
 import { defaultName, findHeader, HEAD_LINES_MAX, keyNamesIn, nameColumns } from './csv-header.ts';
@@ -30,7 +31,7 @@ export async function* csvRecords(
   const { headerLine = 1 } = options;
   const isEnough = (text: string): boolean => countLineBreaks(text) >= HEAD_LINES_MAX;
   const { head, all } = await peekText(skipLines(chunks, headerLine - 1), isEnough);
-  const { dialect, skipped } = findHeader(head, options);
+  const { dialect, skipped } = findHeader(head, options, note);
   if (skipped > 0) {
     const title = head.split(LINE_BREAKS, skipped).join('\n');
     note(`skipped ${count(skipped, 'line')} above the header: ${show(title)}`);
@@ -39,13 +40,16 @@ export async function* csvRecords(
   const names = options.headerLine === undefined ? options.fields : undefined;
   let columns = names && new Columns(names, { ...options, ...dialect }, note);
   let last: Row | undefined;
+  const isEscaped = (cell: string): boolean => cell[0] === "'" && FORMULA.test(cell.slice(1));
   for await (const rows of csvRows(skipLines(all, skipped), dialect, headerLine + skipped)) {
-    // In an exported map, even a row of blank cells is a record.
-    const isRecord = (cells: readonly string[]) => options.exported && cells.join() !== '';
-    const filled = rows.filter(({ cells }) => !cells.every(isBlank) || isRecord(cells));
+    // In an exported map, only an empty line is not a record.
+    const isRecord = ({ cells, text }: Row) => options.exported && (text || cells.join()) !== '';
+    const filled = rows.filter((row) => !row.cells.every(isBlank) || isRecord(row));
+    if (options.exported && filled.some(({ cells }) => cells.some(isEscaped)))
+      note(`formulas keep their apostrophe; for an exact copy, export with ${NO_ESCAPE_FLAG[0]}`);
     if (filled.length === 0) continue;
     columns ??= columnsOf(filled.shift()!, { ...options, ...dialect }, note);
-    if (last === undefined && isOutlier(filled, options.null ?? []))
+    if (!options.exported && last === undefined && isOutlier(filled, options.null ?? []))
       note(`line ${filled[0].line} becomes a record, but may be a title, a header or units`);
     last = filled.at(-1);
     if (last !== undefined) yield filled.map(columns.recordOf, columns);
@@ -53,7 +57,7 @@ export async function* csvRecords(
   if (columns === undefined)
     throw inputError(`the input has no header at or after line ${headerLine}`);
   columns.converter.end();
-  if (last !== undefined && isTotals(last.cells))
+  if (!options.exported && last !== undefined && isTotals(last.cells))
     note(
       `the last row, on line ${last.line}, starts with "Total", and is imported like any other record`,
     );
@@ -61,7 +65,7 @@ export async function* csvRecords(
 
 function columnsOf({ line, cells }: Row, options: RecordOptions, note: Note): Columns {
   // No key confirms this header, and a title can have the same shape.
-  if ((options.key ?? options.headerLine) === undefined) {
+  if (options.headerLine === undefined && /^[\d,]*$/.test(options.key ?? '')) {
     const fields = listFields(undefined, cells.map((cell) => cell.trim()).filter(Boolean));
     const text = `line ${line} is the header (if it is a title, use --header-line)`;
     note(`${text}: ${fields}; ${NO_HEADER_REMEDY}`);
@@ -76,7 +80,7 @@ function columnsOf({ line, cells }: Row, options: RecordOptions, note: Note): Co
 /** Converts the rows below a header to objects. */
 class Columns {
   readonly #header: readonly string[];
-  readonly #names: readonly string[];
+  readonly #names: readonly (string | undefined)[];
   /** An object with all named fields. In a copy, even `__proto__` can be assigned like any property. */
   readonly #template: Fields;
   /** The fewest cells of a row. A row may omit the unnamed columns at the end. */
@@ -92,10 +96,10 @@ class Columns {
   constructor(header: readonly string[], options: RecordOptions, note: Note) {
     this.#header = header.map(simplified);
     this.#names = nameColumns(header, options, note);
-    const used = new Set(this.#names);
+    const used = new Set(this.#names.filter((name) => name !== undefined));
     this.#defaultNames = header.map((_, column) => defaultName(column, used));
-    this.#template = Object.fromEntries(this.#names.filter(Boolean).map((name) => [name, '']));
-    this.#cellsMin = this.#names.findLastIndex(Boolean) + 1;
+    this.#template = Object.fromEntries([...used].map((name) => [name, '']));
+    this.#cellsMin = this.#names.findLastIndex((name) => name !== undefined) + 1;
     this.#options = options;
     this.#note = note;
     this.converter = new FieldConverter(options, note);
@@ -116,7 +120,7 @@ class Columns {
     const fields = { ...this.#template };
     for (let column = 0; column < cells.length; column++) {
       const name = this.#names[column];
-      if (name !== '') fields[name] = cells[column];
+      if (name !== undefined) fields[name] = cells[column];
       else if (!isBlank(cells[column])) fields[this.#defaultName(column)] = cells[column];
     }
     this.converter.convert(fields);
@@ -155,9 +159,10 @@ class Columns {
   #noteDoubts(cells: readonly string[]): void {
     const { delimiter, type, fields = [] } = this.#options;
     if (this.#isFirstRow) {
-      const names = [...keyNamesIn(this.#names, this.#options), ...(type?.keys() ?? [])];
+      const keyNames = keyNamesIn(Object.keys(this.#template), this.#options);
+      const names = [...keyNames, ...(type?.keys() ?? []), ...fields];
       const values = new Set(cells.map(folded));
-      if ([...names, ...fields].some((name) => name && values.has(folded(name))))
+      if (names.some((name) => name && values.has(folded(name))))
         this.#note(
           "the first record contains a field's name; if it is the header, use --header-line",
         );

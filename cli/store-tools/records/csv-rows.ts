@@ -13,6 +13,8 @@ export interface Row {
   /** The line on which the row starts. */
   readonly line: number;
   readonly cells: readonly string[];
+  /** The row as written. It is set at least for `""`, whose cells are those of an empty line. */
+  readonly text?: string;
 }
 
 export interface Header {
@@ -54,7 +56,7 @@ export async function* csvRows(
   const numbered = ({ cells, text, error }: ParsedRow): Row => {
     if (error !== undefined) throw atLine(line, quoteError(error));
     checkSize(text);
-    const row = { line, cells };
+    const row = { line, cells, text };
     line += 1 + countLineBreaks(text);
     return row;
   };
@@ -117,7 +119,7 @@ function tryParseLines(input: string, { delimiter, quotes }: Dialect): string[][
   const config = { delimiter, newline: '\n', fastMode: !quotes } as const;
   const { data, errors } = Papa.parse<string[]>(`\ufeff${normal}`, config);
   const areLines = errors.length === 0 && data.length === countLineBreaks(normal) + 1;
-  return areLines ? data.slice(0, -1) : undefined;
+  return areLines && !/^""$/m.test(normal) ? data.slice(0, -1) : undefined;
 }
 
 /**

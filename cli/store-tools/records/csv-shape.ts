@@ -1,4 +1,5 @@
 /** Finds the delimiter and the header from the shape of the first rows, if no flag names a field. */
+import { show } from '../../../common/arguments.ts';
 import { checkIsHeader, NO_HEADER_REMEDY } from './csv-first-row.ts';
 import {
   type Dialect,
@@ -9,7 +10,7 @@ import {
   widthOf,
 } from './csv-rows.ts';
 import { NULL_LIKE } from './field-types.ts';
-import { atLine, inputError, type RecordOptions } from './record.ts';
+import { atLine, inputError, type Note, type RecordOptions } from './record.ts';
 
 /** In order of preference. Cells that contain commas are more common than cells with tabs or semicolons. */
 const DELIMITERS = ['\t', ';', ',', '|'];
@@ -27,19 +28,25 @@ interface Table {
 }
 
 /** Throws ERR_INVALID_ARGUMENT if either of two lines may be the header, or if no line is. */
-export function headerByShape(lines: readonly string[], options: RecordOptions): Header {
+export function headerByShape(
+  lines: readonly string[],
+  options: RecordOptions,
+  note: Note,
+): Header {
   const { delimiter, headerLine, fields, quotes = true } = options;
   const isFirst = (headerLine ?? fields) !== undefined;
   const fitsFields = ({ header }: Table): number => Number(header.cells.length === fields?.length);
+  const compare = (a: Table, b: Table): number =>
+    fitsFields(b) - fitsFields(a) ||
+    a.misfits - b.misfits ||
+    a.header.start - b.header.start ||
+    b.header.cells.length - a.header.cells.length;
   const tables = (delimiter === undefined ? DELIMITERS : [delimiter])
     .flatMap((tried) => tableOf(lines, { delimiter: tried, quotes }, isFirst) ?? [])
-    .sort(
-      (a, b) =>
-        fitsFields(b) - fitsFields(a) ||
-        a.misfits - b.misfits ||
-        a.header.start - b.header.start ||
-        b.header.cells.length - a.header.cells.length,
-    );
+    .sort(compare);
+  const [chosen, other] = tables.map(({ dialect }) => show(dialect.delimiter));
+  if (other && compare(tables[0], tables[1]) === 0)
+    note(`the rows are split at ${chosen}, but ${other} fits as well; to choose, use --delimiter`);
   const dialect = { delimiter: delimiter ?? ',', quotes };
   const [header, ...records] = sampleRows(lines, dialect);
   if (header === undefined) return { dialect, skipped: 0 };

@@ -24,6 +24,41 @@ test('decodes each escape once', async () => {
   await assertValues(json, values, { ...DUMP, ...typed('json') });
 });
 
+test('a carriage return in a dump of MySQL is text', async () => {
+  // The output of MariaDB 10.11 with --batch.
+  const rows =
+    '1\tDear Bob,\r\\nthank you\tAnn\r\n2\tNULL\tBob\n3\ta\rb\\\\\r\\t\\0é\t\r\r\n4\t\r\tx\r\\n\n';
+  const values = [
+    { id: '1', body: 'Dear Bob,\r\nthank you', by: 'Ann\r' },
+    { id: '2', body: null, by: 'Bob' },
+    { id: '3', body: 'a\rb\\\r\t\0é', by: '\r\r' },
+    { id: '4', body: '\r', by: 'x\r\n' },
+  ];
+  const options = { ...DUMP, null: ['NULL'] };
+  for (const end of ['\n', '\r\n']) {
+    const text = rows.replaceAll('\n', end);
+    await assertValues(`id\tbody\tby${end}${text}`, values, options);
+    await assertValues(text, values, { ...options, fields: ['id', 'body', 'by'] });
+  }
+  const texts = ['a\rb', '\r', '\u{1f40d}\r\u{1f40d}'].map((id) => ({ id }));
+  await assertValues(`id\n${texts.map(({ id }) => id).join('\n')}\n`, texts, DUMP);
+  const long = `${'a\r'.repeat(200_000)}b`;
+  const { values: found } = await read(chunksOf(`${long}\nc\n`), { ...DUMP, fields: ['id'] });
+  assert.ok(found.length === 2 && found[0].id === long, 'a first row that is longer than the head');
+  await assertRejected('id\tv\n1\ta\rb\n2\n', /^line 3: the row has 1 cell/, DUMP);
+  await assertRejected('id\tv\n1\ta\\\rb\n', /^line 2: --unescape cannot decode/, DUMP);
+});
+
+test('reads the other line breaks of a dump, and notes a mixture', async () => {
+  const values = [{ id: 'a' }, { id: 'b' }];
+  for (const text of ['id\ra\rb\r', 'id\ra\rb\n', 'id\r\na\nb\r\n'])
+    await assertValues(text, values, DUMP);
+  await assertValues('a\rb\r', values, { ...DUMP, fields: ['id'] });
+  assert.match((await read(chunksOf('id\na\r\nb\r\n'), DUMP)).notes.join(), '--trim');
+  await assertValues('id\na\r\nb\r\n', values, { ...DUMP, trim: true });
+  assert.equal((await read(chunksOf('id\na\rb\n'), DUMP)).notes, []);
+});
+
 test('splits a dump only at tabs, and does not take JSON for a dump', async () => {
   await assertValues('a, b\n', [{ id: 'a, b' }], { ...DUMP, fields: ['id'] });
   await assertRejected('{"id":1}\n', /--unescape does not apply to JSON/, DUMP);

@@ -1,15 +1,33 @@
 /** The backslash escapes in the text dumps of PostgreSQL, MySQL and ClickHouse, which never quote a cell. */
 import { show } from '../../../common/arguments.ts';
-import { inputError, type RecordOptions } from './record.ts';
+import { HEAD_LENGTH_MAX, peekText, type Text } from './input-text.ts';
+import { inputError, type Note, RECORD_BYTES_MAX, type RecordOptions } from './record.ts';
 
 const CONTROLS = { 0: '\0', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
 const ESCAPES: Record<string, string> = { ...CONTROLS, '\\': '\\', "'": "'", '"': '"' };
 const ESCAPE = /\\(.?)/gs;
+/** Stands for a carriage return inside a cell. Decoded input never has a lone surrogate. */
+const HIDDEN = /\udc0d/gu;
+
+/** MySQL does not escape a carriage return. This hides those that are not part of a line break. */
+export async function* hideReturns(chunks: Text, options: RecordOptions, note: Note): Text {
+  const isEnough = (text: string) => text.length > HEAD_LENGTH_MAX && text.includes('\n');
+  const { head, all } = await peekText(chunks, isEnough, RECORD_BYTES_MAX);
+  // A header shows how the rows end, because a name has no carriage return.
+  const sample = options.fields ? head : head.replace(/(\r\n?|\n).*/s, '$1');
+  if (!sample.includes('\n')) return yield* all;
+  const keepsAll = !options.trim && /(?<!\r)\n/.test(sample);
+  for await (const text of all) {
+    if (keepsAll && text.includes('\r\n'))
+      note('some rows end with a carriage return, which only --trim removes from text');
+    yield text.replace(keepsAll ? /\r/g : /\r(?!\n)/g, '\udc0d');
+  }
+}
 
 /** Returns null for `\N`. Throws ERR_INVALID_ARGUMENT for an unknown escape. */
 export function decodeEscapes(cell: string): string | null {
   if (cell === '\\N') return null;
-  return cell.replace(ESCAPE, (whole, letter: string) => {
+  return cell.replace(HIDDEN, '\r').replace(ESCAPE, (whole, letter: string) => {
     if (letter in ESCAPES) return ESCAPES[letter];
     throw inputError(`--unescape cannot decode ${whole} in ${show(cell)}; write the dump as CSV`);
   });

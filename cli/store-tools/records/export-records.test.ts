@@ -14,12 +14,15 @@ import { amount, onlyIf, seedsOf, someOf } from '../../../shared-memory/testing/
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { open } from '../../../tango-objects/tango.ts';
+import { assertRejected, assertValues, chunksOf, read, typed } from '../testing/record-readers.ts';
 import { CLI, run } from '../testing/run-command.ts';
+import { storedValue } from './record-fields.ts';
 
 type Entries = readonly (readonly [unknown, unknown])[];
 
 const test = suite('export records');
 const EXACT = '--no-escape-formulas';
+const EXPORTED = { exported: true, key: 'key' };
 let [store, folder] = ['', ''];
 
 test.before.each(() => {
@@ -47,10 +50,37 @@ async function assertRoundTrip(entries: Entries, name: string, flags: string, co
   const args = ['--map', 'm', '--exported', ...flags.split(' ').filter(Boolean)];
   const { code, err } = await run('import', directory, file, ...args);
   assert.is(code, 0, `${err} ${context}`);
+  assert.not.match(err, /^note: (?!formulas keep|records without the field)/m, `${err} ${context}`);
   await using tango = await open({ directory, readOnly: true });
   const found = [...(await tango.map('m'))];
   assert.is(found.length, entries.length, context);
   for (const [i, entry] of entries.entries()) deepStrictEqual(found[i], entry, `${i}: ${context}`);
+}
+
+/** Exports each map, and reads it back as `import --exported` does, but without creating a store. */
+async function assertReadBack(maps: readonly Entries[], names: readonly string[], repeat = '') {
+  store = temporaryDirectory();
+  {
+    await using tango = await open({ directory: store });
+    for (const [i, entries] of maps.entries()) {
+      const map = await tango.map(`m${i}`);
+      await Promise.all(entries.map(([key, value]) => map.set(key, value)));
+    }
+  }
+  for (const [i, entries] of maps.entries())
+    for (const name of names) {
+      const [file, context] = [join(folder, name), `${name}: ${JSON.stringify(entries)} ${repeat}`];
+      assert.is((await run('export', store, file, '--map', `m${i}`, EXACT)).code, 0, context);
+      const { records, notes } = await read(chunksOf(readFileSync(file)), { ...EXPORTED, file });
+      const found = records.map((one) => [one.fields.key, storedValue(one, EXPORTED, () => {})]);
+      deepStrictEqual(found, entries, context);
+      // Text such as `'=` looks like an escaped formula.
+      deepStrictEqual(
+        notes.filter((note) => !note.includes(EXACT)),
+        [],
+        context,
+      );
+    }
 }
 
 const USERS: Entries = [
@@ -118,7 +148,9 @@ test('loses neither an own field key, nor a value that is not an object', async 
 });
 
 test('import accepts an empty export, and rejects a type for a missing nested field', async () => {
-  for (const name of ['a.csv', 'a.jsonl']) await assertRoundTrip([], name, '');
+  for (const name of ['a.csv', 'a.jsonl']) await assertRoundTrip([], name, '--type at=date');
+  const misspelled = { ...EXPORTED, ...typed('date', 'jioned') };
+  await assertRejected('key,joined\r\n1,\r\n', /no record has the field "jioned"/, misspelled);
   await createStore(USERS);
   const flags = ['--map', 'm', '--exported', '--type', 'tags=json', '--type', 'tags.1.c=date'];
   const { code, err } = await run(
@@ -128,6 +160,60 @@ test('import accepts an empty export, and rejects a type for a missing nested fi
     ...flags,
   );
   assert.equal([code, /no record has the field "tags.1.c"/.test(err)], [1, true]);
+});
+
+test('import does not guess the form of an export', async () => {
+  const maps: Entries[] = [
+    [['a', { 'bucket|key|version': 'x|y|z' }]],
+    [['a', { '': '0', city: 'Oslo' }]],
+    [['a', { city: 'Oslo', '': '', column3: 'x' }]],
+    ['api|key', 'a|b', '', 'key', ' ', 'Total'].map((key) => [key, {}] as const),
+    [['', {}]],
+    ['kg', '1', '2', '3'].map((key) => [key, { n: key }] as const),
+  ];
+  await assertReadBack(maps, ['a.csv']);
+  await assertRoundTrip(maps[3], 'a.csv', '');
+  await createStore([['k', { '[a]': 'v', '<html>': 'v', a: 'v' }]]);
+  for (const [name, file] of [
+    ['[a]', 'a.txt'],
+    ['<html>', 'a.csv'],
+    ['a', 'a.json'],
+  ]) {
+    const { text } = await exportAs(file, '--format', 'csv', '--fields', `${name},key`);
+    const { values } = await read(chunksOf(text), { ...EXPORTED, file });
+    assert.equal(values, [{ [name]: 'v', key: 'k' }]);
+  }
+});
+
+test('import reads an export that a spreadsheet has saved again', async () => {
+  for (const text of ['key;n\r\na;1,5\r\n', 'Title\nkey,n,,\n\na,"1,5",,\n\n'])
+    await assertValues(text, [{ key: 'a', n: '1,5' }], EXPORTED);
+  await assertValues('key\n\na\n\n', [{ key: 'a' }], EXPORTED);
+  await assertRejected('id,n\na,1\n', /the header has no field "key"/, EXPORTED);
+});
+
+test('import notes escaped formulas, and stores them as written', async () => {
+  for (const [text, isNoted] of Object.entries({
+    "key,v\r\na,'=1\r\n": true,
+    "key,v\r\n' -1,b\r\n": true,
+    "key,'@v\r\na,b\r\n": true,
+    "key,v\r\n'tis,=1\r\n": false,
+  })) {
+    const { notes, values } = await read(chunksOf(text), EXPORTED);
+    assert.equal(
+      [notes.join().includes(EXACT), JSON.stringify(values).includes("'")],
+      [isNoted, true],
+    );
+  }
+});
+
+test('--bom starts CSV with a byte-order mark, which import removes', async () => {
+  await createStore([['é', { 'a, b': '東京' }]]);
+  const { text } = await exportAs('a.csv', '--bom', '--fields', 'key,"a, b"');
+  assert.is(text, '\ufeffkey,"a, b"\r\né,東京\r\n');
+  await assertValues(text, [{ key: 'é', 'a, b': '東京' }], EXPORTED);
+  const { file } = await exportAs('a.csv.gz', '--bom');
+  assert.is(String(gunzipSync(readFileSync(file))), text);
 });
 
 test('writes the values that JSON lacks as text or arrays', async () => {
@@ -166,14 +252,14 @@ test('import reads generated records back', async () => {
   const date = fc.date({ noInvalidDate: true });
   const json = fc.jsonValue({ maxDepth: 2 }).map((value) => JSON.parse(JSON.stringify([value])));
   const fields = { n: fc.double(), big: fc.bigInt(), is: fc.boolean(), at: date, json };
-  const typed = { ...fields, in: fc.record({ at: date }, { noNullPrototype: true }) };
+  const withTypes = { ...fields, in: fc.record({ at: date }, { noNullPrototype: true }) };
   const types = 'n=number big=bigint is=boolean at=date json=json in=json in.at=date';
   const keys = { string: text, number: fc.integer(), json: fc.tuple(text, fc.integer()), date };
   for (const seed of seedsOf(amount('SEEDS', { short: 2, long: 40 }))) {
     const [keyType, key] = Object.entries<fc.Arbitrary<unknown>>(keys)[seed % 4];
     const flags = `key=${keyType} ${types}`.replace(/\S+/g, '--type $&');
     const check = (name: string, own: fc.Arbitrary<string>, isSparse: boolean, more = '') => {
-      const model = { ...typed, key: own, ' a,"b ': own };
+      const model = { ...withTypes, key: own, ' a,"b ': own };
       const record = fc.record(model, {
         noNullPrototype: true,
         ...(isSparse && { requiredKeys: [] }),
@@ -186,6 +272,31 @@ test('import reads generated records back', async () => {
     await check('full.csv', text, false);
     await check('sparse.csv', text.filter(Boolean), true, ' --omit-empty');
     await check('sparse.jsonl', text, true);
+  }
+});
+
+test('import reads generated field names and keys back, also if there are none', async () => {
+  const pieces = [
+    'key',
+    'Key',
+    '_',
+    'value',
+    'column2',
+    '__proto__',
+    'Total',
+    ...'|;,\t"\'.=[{< \r\n\0\ufeff1',
+  ];
+  const text = fc.string({ unit: fc.constantFrom(...pieces), maxLength: 4 });
+  const entriesOf = (names: readonly string[]) => {
+    const values = fc.array(text, { minLength: names.length, maxLength: names.length });
+    const record = values.map((all) => Object.fromEntries(names.map((name, i) => [name, all[i]])));
+    return fc.uniqueArray(fc.tuple(text, record), { selector: ([key]) => key, maxLength: 4 });
+  };
+  const maps = fc.uniqueArray(text, { maxLength: 3 }).chain(entriesOf);
+  for (const seed of seedsOf(amount('SEEDS', { short: 1, long: 40 }))) {
+    const sample = [[], ...fc.sample(maps, { seed, numRuns: 16 })];
+    const repeat = `to repeat: SEED=${seed} node ${import.meta.filename}`;
+    await assertReadBack(sample, ['a.csv', 'a.jsonl'], repeat);
   }
 });
 
@@ -283,6 +394,8 @@ test('a mistake leaves an existing file unchanged', async () => {
     ['--map m --format xml', 2, /--format must/],
     ['--format csv', 2, /need --map NAME/],
     ['--fields a', 2, /need --map NAME/],
+    ['--bom', 2, /need --map NAME/],
+    ['--map m --format jsonl --bom', 2, /--bom applies only to --format csv/],
     [EXACT, 2, /need --map NAME/],
   ] as const) {
     const { code, err } = await run('export', store, file, ...flags.split(' '));

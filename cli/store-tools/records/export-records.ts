@@ -22,6 +22,7 @@ export interface MapExportOptions {
   readonly map: string;
   readonly format: 'csv' | 'jsonl';
   readonly fields?: readonly string[] | undefined;
+  readonly bom?: boolean | undefined;
   readonly escapeFormulas?: boolean | undefined;
 }
 
@@ -31,7 +32,7 @@ type Entries = Iterable<readonly [key: unknown, value: unknown]>;
 export async function* recordLines(
   tango: Tango,
   objects: readonly NamedObject[],
-  { map, format, fields, escapeFormulas }: MapExportOptions,
+  { map, format, fields, bom, escapeFormulas }: MapExportOptions,
   notes: Set<string>,
 ): AsyncGenerator<string> {
   if (!process.versions.bun) setFlagsFromString(SMALL_HEAP);
@@ -39,7 +40,7 @@ export async function* recordLines(
   if (fields) checkNames(rows(), fields);
   const csv = format === 'csv' ? new CsvWriter(escapeFormulas) : undefined;
   const names = fields ?? (csv && namesOf(rows()));
-  if (csv && names) yield csv.format([names]);
+  if (csv && names) yield (bom ? '\ufeff' : '') + csv.format([names]);
   for (const row of rows()) {
     const pairs = (names ?? namesOf([row], Infinity)).map((name): [string, unknown] => {
       const place = fields || Object.hasOwn(row, name) ? placeOf(row, name) : undefined;

@@ -3,6 +3,8 @@ import { TextDecoder } from 'node:util';
 import { peek } from '../export-source.ts';
 import { atLine, inputError } from './record.ts';
 
+export type Text = AsyncGenerator<string, void>;
+
 export const LINE_BREAKS = /\r\n|\r|\n/g;
 /** The most characters that are inspected to detect the format and the header. */
 export const HEAD_LENGTH_MAX = 256 * 1024;
@@ -34,7 +36,7 @@ const SUBSTITUTES: Partial<Record<string, RegExp>> = {
 export async function* decodeText(
   source: AsyncIterable<Uint8Array>,
   encoding: string | undefined,
-): AsyncGenerator<string, void> {
+): Text {
   const { first, all } = await peek(source, SIGNATURE_BYTES);
   const decoder = new TextDecoder(encodingOf(first, encoding), { fatal: true });
   // A decoder does not report where it failed. This decoder stays one chunk behind, to find that place.
@@ -71,20 +73,21 @@ export async function* decodeText(
 }
 
 /**
- * Reads ahead until `isEnough` accepts the text, the input ends, or the text exceeds HEAD_LENGTH_MAX.
+ * Reads ahead until `isEnough` accepts the text, the input ends, or the text exceeds `lengthMax`.
  * Returns that text as `head`, and the complete input, including `head`, as `all`.
  */
 export async function peekText(
-  chunks: AsyncGenerator<string, void>,
+  chunks: Text,
   isEnough: (head: string) => boolean,
-): Promise<{ readonly head: string; readonly all: AsyncGenerator<string, void> }> {
+  lengthMax = HEAD_LENGTH_MAX,
+): Promise<{ readonly head: string; readonly all: Text }> {
   let head = '';
-  while (head.length <= HEAD_LENGTH_MAX && !isEnough(head)) {
+  while (head.length <= lengthMax && !isEnough(head)) {
     const next = await chunks.next();
     if (next.done) break;
     head += next.value;
   }
-  async function* all(): AsyncGenerator<string, void> {
+  async function* all(): Text {
     yield head;
     yield* chunks;
   }
@@ -92,10 +95,7 @@ export async function peekText(
 }
 
 /** Removes the first `count` lines. */
-export async function* skipLines(
-  chunks: AsyncIterable<string>,
-  count: number,
-): AsyncGenerator<string, void> {
+export async function* skipLines(chunks: AsyncIterable<string>, count: number): Text {
   const breaks = new RegExp(LINE_BREAKS);
   let left = count;
   for await (const text of chunks) {

@@ -27,17 +27,20 @@ import { RecordKeys } from './record-keys.ts';
 const PIECES = /\r\n?|\n|\{[^\r\n{}]*\}?|[^\r\n{}]+\}?|\}/g;
 const OBJECTS_ONLY = 'a record must be a JSON object, such as {"id":1}';
 
+/** @param isLines Whether the file is named as JSON Lines, in which every object is a record. */
 export async function* jsonRecords(
   chunks: AsyncIterable<string>,
   options: RecordOptions,
   note: Note,
+  isLines: boolean,
 ): RecordBatches {
   const reader = new JsonReader(options, note);
   for await (const chunk of chunks) {
     const records = reader.read(chunk);
     if (records.length > 0) yield records;
   }
-  reader.end(note);
+  const rest = reader.end(note, isLines);
+  if (rest.length > 0) yield rest;
 }
 
 class JsonReader {
@@ -75,11 +78,12 @@ class JsonReader {
       this.#readPiece(piece);
       if (piece[0] === '\n' || piece[0] === '\r') this.#line++;
     }
-    return this.#mayBeWrapper ? [] : this.#completed.splice(0);
+    // A single object may hold the records. A second object disproves that.
+    return this.#isSingleObject ? [] : this.#completed.splice(0);
   }
 
-  /** Throws if the input is incomplete, or if `--type` names a field that does not exist. */
-  end(note: Note): void {
+  /** Returns the last records. Throws if the input is incomplete, or if `--type` names a missing field. */
+  end(note: Note, isLines: boolean): InputRecord[] {
     if (!this.#builder.done || this.#isInContainer || this.#wrapper.isOpen) {
       const isArray = this.#isInContainer && !this.#options.entries;
       const outer = isArray ? 'the array' : 'the object around the records';
@@ -89,18 +93,15 @@ class JsonReader {
       );
     }
     this.#readPiece(undefined);
-    if (this.#mayBeWrapper) {
+    const { remedy = 'use --entries', hasArrays } = this.#wrapper;
+    if (this.#isSingleObject && hasArrays && !isLines) {
       const text = 'the input is a single object that seems to contain the records';
-      throw inputError(`${text}; ${this.#wrapper.remedy}, or --key to import it as one record`);
+      throw inputError(`${text}; ${remedy}, or --key to import it as one record`);
     }
     if (this.#isSingleObject)
-      note('the single object becomes one record; for an entry per property, use --entries');
+      note(`the single object becomes one record; if it holds the records, ${remedy}`);
     this.#converter.end();
-  }
-
-  /** Whether the only object so far seems to hold the records. A second object disproves it. */
-  get #mayBeWrapper(): boolean {
-    return this.#isSingleObject && this.#wrapper.remedy !== undefined;
+    return this.#completed;
   }
 
   get #isOutsideRecords(): boolean {

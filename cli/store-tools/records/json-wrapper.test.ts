@@ -112,10 +112,22 @@ test('suggests --entries for an object that maps ids to records', async () => {
     [{ version: 1, data: { users: usersOf(20) } }, '--records data.users --entries'],
   ] as const) {
     const text = JSON.stringify(value);
-    await assertRejected(text, new RegExp(`; use ${flags}, or --key`), NO_KEY);
+    if (value === withOrders) await assertRejected(text, /; use --entries, or --key/, NO_KEY);
+    else {
+      const { values, notes } = await read(chunksOf(text), NO_KEY);
+      assert.equal(values, [value]);
+      assert.match(notes.join(), new RegExp(`becomes one record; .*, use ${flags}$`));
+    }
     await assertRejected(text, new RegExp(`no key "id".*use ${flags}$`));
     await assertValues(`${text}\n${text}`, [value, value], NO_KEY);
   }
+});
+
+test('the only line of a file that is named as JSON Lines is a record', async () => {
+  for (const value of [usersOf(3), { id: 1, items: [{ n: 1 }] }, { id: 1, users: usersOf(20) }])
+    for (const file of ['a.jsonl', 'a.NDJSON.gz'])
+      await assertValues(`${JSON.stringify(value)}\n`, [value], { ...NO_KEY, file });
+  await assertRejected('{"items":[{}]}\n', /use --records items/, { ...NO_KEY, file: 'a.json' });
 });
 
 test('imports any other single object as one record, with a note', async () => {

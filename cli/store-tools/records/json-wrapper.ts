@@ -20,6 +20,8 @@ export class JsonWrapper {
   readonly #path: (string | number)[] = [];
   /** The flags for each array or map of objects seen so far, unless it is inside an array. */
   #flags = new Set<string>();
+  /** Whether it has seen an array of objects. Read-only outside this class. */
+  hasArrays = false;
   #isFound = false;
   #hasObjectAtPath = false;
 
@@ -94,8 +96,9 @@ export class JsonWrapper {
 
   #addArray(): void {
     const firstIndex = this.#path.findIndex((step) => typeof step === 'number');
-    if (firstIndex > 0 && firstIndex === this.#path.length - 1)
-      this.#addFlag(this.#path.slice(0, -1) as string[]);
+    if (firstIndex <= 0 || firstIndex < this.#path.length - 1) return;
+    this.hasArrays = true;
+    this.#addFlag(this.#path.slice(0, -1) as string[]);
   }
 
   #addFlag(path: readonly string[], suffix = ''): void {

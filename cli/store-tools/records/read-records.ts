@@ -1,6 +1,7 @@
 /** Detects whether an input is JSON or CSV, and reads its records. */
 import { unzipped } from '../export-source.ts';
 import { csvRecords } from './csv-records.ts';
+import { hideReturns } from './dump-escapes.ts';
 import { decodeText, peekText } from './input-text.ts';
 import { jsonRecords } from './json-records.ts';
 import { inputError, type Note, type RecordBatches, type RecordOptions } from './record.ts';
@@ -8,6 +9,7 @@ import { inputError, type Note, type RecordBatches, type RecordOptions } from '.
 /** A declaration, or a tag followed by another. A header such as `<DATE>,<OPEN>` does not match. */
 const MARKUP =
   /^\s*<(?:!doctype\s|\?xml\s|html[\s>]|h1>|a href=|(?=.*<\/)[^<>]+> *(?:[\r\n]\s*)?<)/is;
+const LINES = /\.(?:jsonl|ndjson)(?:\.gz)?$/i;
 
 export interface RecordInput {
   readonly source: AsyncIterable<Uint8Array>;
@@ -25,17 +27,19 @@ export async function* readRecords(
   const { head, all } = await peekText(chunks, (text) => /^\s*[^\s<]\s*\S/.test(text));
   if (head === '' && options.exported) return;
   if (head.trim() === '') throw inputError('the input is empty');
-  const isCsv = (options.delimiter ?? options.headerLine) !== undefined;
+  const isExportedCsv = options.exported && /^(?:[^"\r\n]*,)?key[,\r\n]/.test(head);
+  const isCsv = isExportedCsv || (options.delimiter ?? options.headerLine) !== undefined;
   if (!isCsv && MARKUP.test(head))
     throw inputError('the input is HTML or XML, perhaps an error page; for CSV, use --header-line');
   const jsonFlag = options.records ? '--records' : options.entries && '--entries';
   const csvFlag = options.fields ? '--fields' : options.unescape && '--unescape';
   if (!isCsv && isJson(head, file)) {
-    if (!csvFlag) return yield* jsonRecords(all, options, note);
+    if (!csvFlag) return yield* jsonRecords(all, options, note, LINES.test(file));
     throw inputError(`${csvFlag} does not apply to JSON; if the input is CSV, add --delimiter`);
   }
   if (jsonFlag) throw inputError(`${jsonFlag} applies only to JSON, but the input is not JSON`);
-  yield* csvRecords(all, options.unescape ? { delimiter: '\t', ...options } : options, note);
+  if (!options.unescape) return yield* csvRecords(all, options, note);
+  yield* csvRecords(hideReturns(all, options, note), { delimiter: '\t', ...options }, note);
 }
 
 /** The name decides only if the first characters are ambiguous, as in a header such as `[id],[name]`. */

@@ -6,6 +6,8 @@ import { namesOf } from '../../../tango-objects/indexes/field-paths.ts';
 import { FIELD_TYPES, type FieldType, type RecordOptions } from './record.ts';
 
 const CSV_FLAGS = ['delimiter', 'headerLine', 'fields', 'unescape'];
+/** A name after its comma. Quotes enclose a comma only if they enclose the name, or a step of its path. */
+const LISTED_NAME = /,((?:(?<=[,.]\s*)"(?:[^"]|"")*"(?=\s*(?:[,.]|$))|[^,])*)/g;
 
 export interface RecordFlags extends RecordOptions {
   readonly map: string;
@@ -111,7 +113,11 @@ function addType(text: string, types = new Map<string, FieldType>()): Map<string
 }
 
 export function fieldsOf(text: string, previous: readonly string[] = []): readonly string[] {
-  const names = [...previous, ...text.split(',').map((name) => name.trim())];
+  // Without a comma, the quotes stay: `"a.b"` is a path.
+  const unquoted = (name: string): string =>
+    /^"(?=.*,)(?:[^"]|"")*"$/s.test(name) ? name.slice(1, -1).replaceAll('""', '"') : name;
+  const listed = Array.from(`,${text}`.matchAll(LISTED_NAME), ([, name]) => unquoted(name.trim()));
+  const names = [...previous, ...listed];
   const given = names.filter(Boolean);
   if (given.length > 0 && new Set(given).size === given.length) return names;
   throw new UsageError(`--fields must give each column a different name: --fields=${text}`);
