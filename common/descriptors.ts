@@ -17,7 +17,7 @@ export function descriptorAt(path: string): number | undefined {
   // Node makes the pipes of its standard streams non-blocking, so only those streams can write to them.
   const standard = [1, 2].find((fd) => link && link === fs.readlinkSync(`/dev/fd/${fd}`));
   if (standard === undefined && (!fs.existsSync(real) || (link && belongsToNode(link))))
-    throw new UsageError(`the descriptor is not open: file=${path}; npx passes only 0, 1 and 2`);
+    throw new UsageError(`the descriptor is not open: file=${path}; npx may have closed it`);
   const isOwn = dirname(real) === fs.realpathSync('/dev/fd');
   return standard ?? (isOwn ? Number(basename(real)) : fs.openSync(real, 'a'));
 }

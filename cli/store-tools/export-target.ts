@@ -124,7 +124,7 @@ async function replaceAtomically<T>(
     return result;
   } finally {
     for (const signal of SIGNALS) process.off(signal, onSignal);
-    await rm(unfinished, { force: true });
+    await rm(unfinished).catch(() => {});
   }
 }
 

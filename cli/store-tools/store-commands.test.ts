@@ -350,6 +350,7 @@ commands('reports a usage error in one sentence', async () => {
       ['export', store, '/none/a'],
       'the file cannot be written: file=/none/a: ENOENT: no such file',
     ],
+    [['export', store, join(CLI, 'a')], `the file cannot be written: file=${CLI}/a: ENOTDIR`],
     [['export', store, join(store, 'log')], "the file must be outside the store's directory: "],
   ] as const) {
     const { code, err } = await run(...args);
