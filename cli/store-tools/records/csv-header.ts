@@ -164,6 +164,7 @@ export function nameColumns(
   }
   // An exported record may have one field with an empty name.
   const isExact = options.exported && !options.fields && names.filter((one) => !one).length === 1;
+  if (isExact && !names.at(-1)) note('the last field is named ""; --omit-empty omits empty cells');
   return names.map((name) => (name !== '' || isExact ? name : undefined));
 }
 

@@ -49,7 +49,7 @@ export async function* csvRecords(
       note(`formulas keep their apostrophe; for an exact copy, export with ${NO_ESCAPE_FLAG[0]}`);
     if (filled.length === 0) continue;
     columns ??= columnsOf(filled.shift()!, { ...options, ...dialect }, note);
-    if (!options.exported && last === undefined && isOutlier(filled, options.null ?? []))
+    if (last === undefined && isOutlier(filled, options.null ?? []))
       note(`line ${filled[0].line} becomes a record, but may be a title, a header or units`);
     last = filled.at(-1);
     if (last !== undefined) yield filled.map(columns.recordOf, columns);
@@ -57,7 +57,7 @@ export async function* csvRecords(
   if (columns === undefined)
     throw inputError(`the input has no header at or after line ${headerLine}`);
   columns.converter.end();
-  if (!options.exported && last !== undefined && isTotals(last.cells))
+  if (last !== undefined && isTotals(last.cells))
     note(
       `the last row, on line ${last.line}, starts with "Total", and is imported like any other record`,
     );

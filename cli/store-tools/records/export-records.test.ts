@@ -50,7 +50,6 @@ async function assertRoundTrip(entries: Entries, name: string, flags: string, co
   const args = ['--map', 'm', '--exported', ...flags.split(' ').filter(Boolean)];
   const { code, err } = await run('import', directory, file, ...args);
   assert.is(code, 0, `${err} ${context}`);
-  assert.not.match(err, /^note: (?!formulas keep|records without the field)/m, `${err} ${context}`);
   await using tango = await open({ directory, readOnly: true });
   const found = [...(await tango.map('m'))];
   assert.is(found.length, entries.length, context);
@@ -74,12 +73,7 @@ async function assertReadBack(maps: readonly Entries[], names: readonly string[]
       const { records, notes } = await read(chunksOf(readFileSync(file)), { ...EXPORTED, file });
       const found = records.map((one) => [one.fields.key, storedValue(one, EXPORTED, () => {})]);
       deepStrictEqual(found, entries, context);
-      // Text such as `'=` looks like an escaped formula.
-      deepStrictEqual(
-        notes.filter((note) => !note.includes(EXACT)),
-        [],
-        context,
-      );
+      assert.not.match(notes.join(), /skipped|becomes the field|without a name/, context);
     }
 }
 
@@ -188,6 +182,7 @@ test('import does not guess the form of an export', async () => {
 test('import reads an export that a spreadsheet has saved again', async () => {
   for (const text of ['key;n\r\na;1,5\r\n', 'Title\nkey,n,,\n\na,"1,5",,\n\n'])
     await assertValues(text, [{ key: 'a', n: '1,5' }], EXPORTED);
+  assert.match((await read(chunksOf('key,n,\na,1,\n'), EXPORTED)).notes.join(), '--omit-empty');
   await assertValues('key\n\na\n\n', [{ key: 'a' }], EXPORTED);
   await assertRejected('id,n\na,1\n', /the header has no field "key"/, EXPORTED);
 });
