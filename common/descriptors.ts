@@ -6,28 +6,30 @@ import { UsageError } from './text/option-values.ts';
 
 /**
  * Returns the descriptor that a path such as `/dev/stdout` leads to, or undefined for an ordinary file.
- * Opening the path again would lose the offset of a redirected file. Throws UsageError unless it is open.
+ * Opening the path again would lose the offset of a redirected file. Throws UsageError if it is unusable.
  */
-export function descriptorAt(path: string): number | undefined {
-  if (process.platform === 'win32' || !fs.existsSync(dirname(path))) return undefined;
+export function descriptorAt(path: string, linksMax = 40): number | undefined {
+  if (process.platform === 'win32' || !fs.existsSync(`${dirname(path)}/.`)) return undefined;
   const real = join(fs.realpathSync(dirname(path)), basename(path));
-  const link = fs.existsSync(real) && fs.lstatSync(real).isSymbolicLink() && fs.readlinkSync(real);
+  const [link, number] = [linkAt(real), Number(basename(real))];
   if (!/^\/(?:dev|proc\/\d+(?:\/task\/\d+)?)\/fd\/\d+$/.test(real))
-    return link ? descriptorAt(resolve(dirname(real), link)) : undefined;
+    return link && linksMax ? descriptorAt(resolve(dirname(real), link), linksMax - 1) : undefined;
   // Node makes the pipes of its standard streams non-blocking, so only those streams can write to them.
-  const standard = [1, 2].find((fd) => link && link === fs.readlinkSync(`/dev/fd/${fd}`));
-  if (standard === undefined && (!fs.existsSync(real) || (link && belongsToNode(link))))
-    throw new UsageError(`the descriptor is not open: file=${path}; npx may have closed it`);
-  const isOwn = dirname(real) === fs.realpathSync('/dev/fd');
-  return standard ?? (isOwn ? Number(basename(real)) : fs.openSync(real, 'a'));
+  const own = link ? [1, 2, number].find((fd) => linkAt(`/dev/fd/${fd}`) === link) : number;
+  if (!fs.existsSync(real) || (link && (isReadOnly(real) || belongsToNode(link))))
+    throw new UsageError(`the descriptor is not open for writing: file=${path}; npx may close it`);
+  return own ?? fs.openSync(real, 'a');
 }
 
-/** Node takes the lowest unused numbers for anonymous inodes, and for both ends of its own pipes. */
+const linkAt = (path: string): string | false | undefined =>
+  fs.lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() && fs.readlinkSync(path);
+const isReadOnly = (path: string): boolean => (fs.lstatSync(path).mode & 0o200) === 0;
+
+/** Node takes the lowest unused numbers above 2 for anonymous inodes, and for both ends of its own pipes. */
 function belongsToNode(link: string): boolean {
-  const isReadEnd = (path: string): boolean =>
-    fs.existsSync(path) && fs.readlinkSync(path) === link && !(fs.lstatSync(path).mode & 0o200);
-  if (!link.startsWith('pipe:')) return link.startsWith('anon_inode:');
-  return fs.readdirSync('/dev/fd').some((name) => isReadEnd(`/dev/fd/${name}`));
+  const paths = fs.readdirSync('/dev/fd').map((name) => `/dev/fd/${name}`);
+  if (!link.startsWith('pipe:') || link === linkAt('/dev/fd/1')) return link.startsWith('anon_');
+  return paths.some((path) => linkAt(path) === link && isReadOnly(path));
 }
 
 export async function writeTo(descriptor: number, piece: string | Uint8Array): Promise<void> {

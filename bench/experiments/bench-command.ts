@@ -65,6 +65,7 @@ export async function benchCommand(
   let isFile = false;
   try {
     // Check BEFORE the measurements, which take minutes.
+    if (json !== undefined && isStoreFile(json)) throw new Error('the file holds a store');
     if (json !== undefined && descriptorAt(json) === undefined) isFile = await checkWritable(json);
   } catch (error) {
     const { message } = error as Error;
@@ -109,7 +110,6 @@ async function checkWritable(path: string): Promise<boolean> {
   const isFile = (await opened.stat()).isFile();
   await opened.close();
   if (isNew) await rm(path);
-  else if (isFile && isStoreFile(path)) throw new Error('the file holds a store');
   return isFile;
 }
 

@@ -58,9 +58,10 @@ async function runExport(directory: string, file: string | undefined, flags: Exp
   // The progress would become part of the export or, on a terminal, overwrite it.
   const isMixed = descriptor === 2 || (descriptor === 1 && process.stdout.isTTY);
   const exported = await (isMixed ? run() : withProgress(parts.OPENING, run));
+  const tell = descriptor === 2 ? parts.print : console.error;
   const note = 'note: despite its name, the file has all objects as JSON lines; for one map';
-  if (!options && OTHER_FORMAT.test(extension)) console.error(`${note} as CSV, use --map NAME`);
-  for (const line of exportWarnings(exported)) console.error(line);
+  if (!options && OTHER_FORMAT.test(extension)) tell(`${note} as CSV, use --map NAME`);
+  for (const line of exportWarnings(exported)) tell(line);
   const what = count(exported.objects, options ? 'record' : 'object');
   if (descriptor !== 1) parts.print(`exported ${what} to ${file}`);
   return omissionsOf(exported).length === 0;

@@ -18,13 +18,12 @@ export async function openInput(file: string | undefined): Promise<Readable> {
   let opened: FileHandle | undefined;
   try {
     opened = await open(file);
-    if (!(await opened.stat()).isDirectory()) return opened.createReadStream();
+    if ((await opened.stat()).isDirectory()) throw new Error('it is a directory');
+    return opened.createReadStream();
   } catch (error) {
     await opened?.close();
     throw new UsageError(`the file cannot be read: file=${file}: ${reasonOf(error)}`);
   }
-  await opened.close();
-  throw new UsageError(`the file cannot be read: file=${file}: it is a directory`);
 }
 
 /**

@@ -68,10 +68,19 @@ onLinux('the path of a descriptor continues a redirected file', () => {
   const script = `set -e; ln -s /dev/stdout link; { echo first; ${exports} } > out`;
   assert.equal(inShell(script), { code: 0, out: '', err: '' });
   assert.is(textOf('out'), `first\n${`${SMALL}next\n`.repeat(paths.length)}`);
-  const { out } = inShell('{ echo first >&3; $SMALL /dev/fd/3; echo last >&3; } 3> out');
-  assert.equal([out, textOf('out')], ['exported 1 record to /dev/fd/3\n', `first\n${SMALL}last\n`]);
+  for (const path of ['/dev/fd/3', '/proc/$$/fd/3']) {
+    const { out } = inShell(`{ echo first >&3; $SMALL ${path}; echo last >&3; } 3> out`);
+    assert.match(out, /^exported 1 record to /);
+    assert.is(textOf('out'), `first\n${SMALL}last\n`);
+  }
   inShell('exec 4>> out; $SMALL /proc/$$/fd/4 4>&-; true');
   assert.is(textOf('out'), `first\n${SMALL}last\n${SMALL}`, 'the descriptor of another process');
+});
+
+onLinux('an export to standard error has no notes in it', () => {
+  const { out } = inShell('ln -s /dev/stderr all.csv; $TANGOLOG export $STORE all.csv 2> out');
+  assert.match(out, /^note: despite its name/);
+  assert.match(textOf('out').slice(-40), /"end":true,"lines":2}\n$/);
 });
 
 onLinux('bench --json also continues a redirected file', () => {
@@ -114,9 +123,10 @@ onLinux("rejects a descriptor that is closed, Node's own, read-only or a store's
   writeFileSync(join(folder, 'in'), 'input');
   const log = readFileSync(join(store, 'log'));
   for (const [script, exitCode, message] of [
-    ['$SMALL /dev/fd/99', 2, /^the descriptor is not open: file=\/dev\/fd\/99; npx/],
-    ['$SMALL /dev/stdin < in', 1, /^the file cannot be written: .*EBADF/],
-    ['$SMALL /dev/stdout >> $STORE/log', 2, /outside the store's directory/],
+    ['ln -s /dev/fd/99 link; $SMALL link', 2, /^the descriptor is not open .*\/dev\/fd\/99; npx/],
+    ['$SMALL /dev/stdin < in', 2, /^the descriptor is not open for writing/],
+    ['$SMALL >> $STORE/log', 2, /outside the store's directory/],
+    ['$TANGOLOG bench seal --quick --json /dev/fd/3 3<> $STORE/log', 2, /holds a store/],
   ] as const) {
     const { code, err } = inShell(script);
     assert.match(err, message);
@@ -157,7 +167,7 @@ inNamespaces('a signal ends an export that is process 1', () => {
     });`;
   writeFileSync(join(folder, 'export.mjs'), program);
   const { code } = inShell('echo old > out; unshare -Urpf $NODE export.mjs');
-  assert.equal([code, textOf('out'), readdirSync(folder)], [143, 'old\n', ['export.mjs', 'out']]);
+  assert.equal([code, textOf('out'), readdirSync(folder)], [1, 'old\n', ['export.mjs', 'out']]);
 });
 
 inNamespaces('for a file that cannot be replaced, the message names -', () => {

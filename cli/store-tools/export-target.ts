@@ -2,7 +2,6 @@
 import { once } from 'node:events';
 import { existsSync, fstatSync, fsyncSync, renameSync, rmSync, statSync } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
-import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
@@ -39,15 +38,15 @@ const WINDOWS_DEVICE = /^\\\\\.\\(?:pipe\\|nul$)/i;
  * @param isZipped Whether to compress even if the file name does not end in .gz.
  */
 export function exportTarget(directory: string, file?: string, isZipped = false): Target {
+  if (file === undefined && isStoreFile('/dev/stdout')) file = '/dev/stdout';
   if (file === undefined)
     return (produce) => toDescriptor(1, '-', (write) => withGzip(isZipped, produce, write));
   const descriptor = descriptorAt(file);
   const isDevice = WINDOWS_DEVICE.test(file);
   const isNameless = descriptor !== undefined && fstatSync(descriptor).nlink === 0;
   const path = isDevice || isNameless ? file : realPathOf(file);
-  if (!isDevice && isWithin(dirname(path), directory)) {
+  if (!isDevice && isWithin(dirname(path), directory))
     throw new UsageError(`the file must be outside the store's directory: file=${file}`);
-  }
   // A pipe or a device cannot be replaced by renaming, so it is written directly.
   const isSpecial = isDevice || (existsSync(path) && !statSync(path).isFile());
   const toPath = isSpecial ? toFile : replaceAtomically;
@@ -115,7 +114,7 @@ async function replaceAtomically<T>(
     // Resend the signal, which now has its default effect. Windows cannot send SIGHUP.
     process.kill(process.pid, process.platform === 'win32' ? 'SIGTERM' : signal);
     // Process 1 of a container ignores that signal.
-    process.exit(128 + constants.signals[signal]);
+    process.exit(1);
   };
   for (const signal of SIGNALS) process.once(signal, onSignal);
   try {

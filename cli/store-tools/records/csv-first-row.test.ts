@@ -31,6 +31,7 @@ test('rejects a first row that is evidently a record, unless it is named as the 
     '1,Pen,9.5,2026-01-01\n2,Ink,10,2026-01-02\n',
     '1,n/d,2026-01-01\n2,10,2026-01-02\n',
     '1,Ann,2026-01-31\n',
+    'Ann,2026-01-31\nBob,2026-01-31\n',
     '1|Ann\n2|Bob\n',
     '1,Ann\n5,Bob\n9,Cy\n',
     '101,Ann,34\n102,Bob,27\n',
@@ -74,6 +75,8 @@ test('takes a row of words that recur below it for the header, with a note', asy
   for (const [text, options] of [
     ['Name,Email,Phone,Post\nAnn,Email,,Post\nBob,,Phone,\n', NO_KEY],
     ['id,English,Deutsch,Norsk\nyes,yes,ja,ja\nlanguage,English,Deutsch,Norsk\n', NO_KEY],
+    ['name,2026-01-01,2026-01-02\nAnn,2026-01-01,\nBob,,2026-01-02\n', NO_KEY],
+    ['a@example.com,b@example.com\na@example.com,\n,b@example.com\n', NO_KEY],
     ['Ann,admin,yes,Oslo\nBob,admin,no,Oslo\nCy,user,yes,Rome\n', NO_KEY],
     ['7,admin,yes,Oslo\n3,admin,no,Oslo\n5,user,yes,Rome\n', { key: '7' }],
   ] as const) {
@@ -104,6 +107,7 @@ test('--fields does not split a name or a step of a path that is in quotes', () 
     ['"a.b",size."max.width"', ['"a.b"', 'size."max.width"']],
     ['size."w,h",at,"a,b"."c"', ['size."w,h"', 'at', '"a,b"."c"']],
     ['width 5",height 3"', ['width 5"', 'height 3"']],
+    ['"a,b","c"', ['a,b', 'c']],
     ['"open,b', ['"open', 'b']],
   ] as const)
     assert.equal(fieldsOf(text), names);

@@ -19,7 +19,6 @@ export function checkIsHeader(first: SampleRow, below: readonly SampleRow[]): vo
   const columns = cells.map((_, column) => below.map((row) => row.cells[column]?.trim() ?? ''));
   const kinds = cells.map((cell, column) => sharedKind(cell, columns[column]));
   const recurs = columns[0].includes(cells[0]);
-  // Words that recur below their heading are no sign: in a survey, a ticked cell repeats its heading.
   const signs = [
     ...['date', 'month', 'identifier'].map((kind) => kinds.includes(kind)),
     kinds.includes('fraction') && (!areLevels(cells) || recurs),
@@ -35,6 +34,8 @@ export function checkIsHeader(first: SampleRow, below: readonly SampleRow[]): vo
 
 /** Returns the kind of `cell`, or undefined if it differs from the cells below it, as a name does. */
 function sharedKind(cell: string, column: readonly string[]): string | undefined {
+  // In a survey, a ticked cell repeats its heading. For the same reason, a recurring word is no sign.
+  if (column.includes('') && column.every((other) => !other || other === cell)) return 'missing';
   const kind = kindOf(cell);
   const others = new Set(column.map(kindOf).filter((other) => other !== 'missing'));
   if (kind === 'missing' || column.length === 0 || others.has(kind)) return kind;

@@ -3,6 +3,7 @@ import { show } from '../../../common/arguments.ts';
 import { checkIsHeader, NO_HEADER_REMEDY } from './csv-first-row.ts';
 import { type Dialect, firstRow, type Header, isBlank, sampleRows, widthOf } from './csv-rows.ts';
 import { headerByShape } from './csv-shape.ts';
+import { HIDDEN } from './dump-escapes.ts';
 import { HEAD_LENGTH_MAX, LINE_BREAKS } from './input-text.ts';
 import { folded, inputError, listFields, type Note, type RecordOptions } from './record.ts';
 import { splitKey } from './record-keys.ts';
@@ -137,7 +138,7 @@ export function nameColumns(
   options: RecordOptions,
   note: Note,
 ): (string | undefined)[] {
-  const names = cells.map((cell) => (options.exported ? cell : cell.trim()));
+  const names = cells.map((cell) => (options.exported ? cell : cell.replace(HIDDEN, '').trim()));
   const used = new Set(names);
   const written = names.map((name, column) => name || defaultName(column, used));
   const chosen = new Set<number>();

@@ -99,7 +99,7 @@ class Columns {
     const used = new Set(this.#names.filter((name) => name !== undefined));
     this.#defaultNames = header.map((_, column) => defaultName(column, used));
     this.#template = Object.fromEntries([...used].map((name) => [name, '']));
-    this.#cellsMin = this.#names.findLastIndex((name) => name !== undefined) + 1;
+    this.#cellsMin = this.#names.findLastIndex(Boolean) + 1;
     this.#options = options;
     this.#note = note;
     this.converter = new FieldConverter(options, note);

@@ -28,11 +28,7 @@ interface Table {
 }
 
 /** Throws ERR_INVALID_ARGUMENT if either of two lines may be the header, or if no line is. */
-export function headerByShape(
-  lines: readonly string[],
-  options: RecordOptions,
-  note: Note,
-): Header {
+export function headerByShape(lines: string[], options: RecordOptions, note: Note): Header {
   const { delimiter, headerLine, fields, quotes = true } = options;
   const isFirst = (headerLine ?? fields) !== undefined;
   const fitsFields = ({ header }: Table): number => Number(header.cells.length === fields?.length);

@@ -56,6 +56,10 @@ test('reads the other line breaks of a dump, and notes a mixture', async () => {
   await assertValues('a\rb\r', values, { ...DUMP, fields: ['id'] });
   assert.match((await read(chunksOf('id\na\r\nb\r\n'), DUMP)).notes.join(), '--trim');
   await assertValues('id\na\r\nb\r\n', values, { ...DUMP, trim: true });
+  for (const title of ['Title\n', '\n'])
+    await assertValues(`${title}id\tv\r\n1\ta\r\n`, [{ id: '1', v: 'a' }], DUMP);
+  await assertValues('Title\nid\r\na\r\nb\r\n', values, { ...DUMP, headerLine: 2 });
+  await assertValues('Title\t\nid\tv\r\n1\t\\N\r\n', [{ id: '1', v: null }], DUMP);
   assert.equal((await read(chunksOf('id\na\rb\n'), DUMP)).notes, []);
 });
 

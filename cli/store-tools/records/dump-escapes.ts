@@ -7,14 +7,16 @@ const CONTROLS = { 0: '\0', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v'
 const ESCAPES: Record<string, string> = { ...CONTROLS, '\\': '\\', "'": "'", '"': '"' };
 const ESCAPE = /\\(.?)/gs;
 /** Stands for a carriage return inside a cell. Decoded input never has a lone surrogate. */
-const HIDDEN = /\udc0d/gu;
+export const HIDDEN = /\udc0d/gu;
 
 /** MySQL does not escape a carriage return. This hides those that are not part of a line break. */
 export async function* hideReturns(chunks: Text, options: RecordOptions, note: Note): Text {
   const isEnough = (text: string) => text.length > HEAD_LENGTH_MAX && text.includes('\n');
   const { head, all } = await peekText(chunks, isEnough, RECORD_BYTES_MAX);
-  // A header shows how the rows end, because a name has no carriage return.
-  const sample = options.fields ? head : head.replace(/(\r\n?|\n).*/s, '$1');
+  // The header shows how the rows end, because a name has no carriage return. A title may differ.
+  const lines = head.split(/(?<=\n|\r(?!\n))/).slice((options.headerLine ?? 1) - 1);
+  const header = lines.find((one) => one.includes('\t')) ?? lines.find((one) => one.trim());
+  const sample = options.fields ? head : (header ?? '');
   if (!sample.includes('\n')) return yield* all;
   const keepsAll = !options.trim && /(?<!\r)\n/.test(sample);
   for await (const text of all) {
@@ -26,10 +28,10 @@ export async function* hideReturns(chunks: Text, options: RecordOptions, note: N
 
 /** Returns null for `\N`. Throws ERR_INVALID_ARGUMENT for an unknown escape. */
 export function decodeEscapes(cell: string): string | null {
-  if (cell === '\\N') return null;
-  return cell.replace(HIDDEN, '\r').replace(ESCAPE, (whole, letter: string) => {
+  if (/^\\N\udc0d?$/.test(cell)) return null;
+  return cell.replace(HIDDEN, '\r').replace(ESCAPE, (whole, letter: string, _at, text) => {
     if (letter in ESCAPES) return ESCAPES[letter];
-    throw inputError(`--unescape cannot decode ${whole} in ${show(cell)}; write the dump as CSV`);
+    throw inputError(`--unescape cannot decode ${whole} in ${show(text)}; write the dump as CSV`);
   });
 }
 

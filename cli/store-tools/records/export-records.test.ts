@@ -183,6 +183,7 @@ test('import reads an export that a spreadsheet has saved again', async () => {
   for (const text of ['key;n\r\na;1,5\r\n', 'Title\nkey,n,,\n\na,"1,5",,\n\n'])
     await assertValues(text, [{ key: 'a', n: '1,5' }], EXPORTED);
   assert.match((await read(chunksOf('key,n,\na,1,\n'), EXPORTED)).notes.join(), '--omit-empty');
+  await assertValues('key,n,\na,1\n', [{ key: 'a', n: '1', '': '' }], EXPORTED);
   await assertValues('key\n\na\n\n', [{ key: 'a' }], EXPORTED);
   await assertRejected('id,n\na,1\n', /the header has no field "key"/, EXPORTED);
 });

@@ -113,11 +113,11 @@ function addType(text: string, types = new Map<string, FieldType>()): Map<string
 }
 
 export function fieldsOf(text: string, previous: readonly string[] = []): readonly string[] {
-  // Without a comma, the quotes stay: `"a.b"` is a path.
-  const unquoted = (name: string): string =>
-    /^"(?=.*,)(?:[^"]|"")*"$/s.test(name) ? name.slice(1, -1).replaceAll('""', '"') : name;
-  const listed = Array.from(`,${text}`.matchAll(LISTED_NAME), ([, name]) => unquoted(name.trim()));
-  const names = [...previous, ...listed];
+  const listed = Array.from(`,${text}`.matchAll(LISTED_NAME), ([, name]) => name.trim());
+  // If no name has a comma, the quotes stay: `"a.b"` is a path.
+  const quoted = listed.some((name) => name.includes(',')) ? /^"(?:[^"]|"")*"$/ : undefined;
+  const unquote = (name: string): string => name.slice(1, -1).replaceAll('""', '"');
+  const names = [...previous, ...listed.map((name) => (quoted?.test(name) ? unquote(name) : name))];
   const given = names.filter(Boolean);
   if (given.length > 0 && new Set(given).size === given.length) return names;
   throw new UsageError(`--fields must give each column a different name: --fields=${text}`);
