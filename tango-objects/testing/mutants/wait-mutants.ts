@@ -76,7 +76,7 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
   {
     what: 'close() resolves although a change has failed',
     file: OUTBOX,
-    edits: [['this.#repeats = 0;\n            client.pending.onFailure(error);', '']],
+    edits: [['this.#context.client.pending.onFailure(error);', '']],
     seenBy: [CLOSING, 'an earlier change times out'],
   },
   {
