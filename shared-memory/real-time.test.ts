@@ -1,4 +1,5 @@
 /** Checks that the real timers and clocks are used, whether fakes are installed before or after loading. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { install } from '@sinonjs/fake-timers';
@@ -29,12 +30,33 @@ for (const when of ['before', 'after'] as const) {
   });
 }
 
+realTime(
+  'afterMicrotasks() needs no tick, and leaves the async context of its caller',
+  async () => {
+    const store = new AsyncLocalStorage<string>();
+    const seen: unknown[] = [];
+    const tick = new Promise((done) => setImmediate(() => done(seen.push('tick'))));
+    store.run('caller', () => loadedBefore.afterMicrotasks(() => seen.push(store.getStore())));
+    await tick;
+    store.disable();
+    assert.equal(seen, [undefined, 'tick']);
+  },
+);
+
 async function check(real: typeof loadedBefore): Promise<void> {
   const began = real.performance.now();
   await within(DEADLINE_MS, 'setTimeout', new Promise((done) => real.setTimeout(done, 5)));
   assert.ok(real.performance.now() > began, 'the clock advances');
   await within(DEADLINE_MS, 'setImmediate', new Promise((done) => real.setImmediate(done)));
   await within(DEADLINE_MS, 'queueMicrotask', new Promise((done) => real.queueMicrotask(done)));
+  const order: string[] = [];
+  const after = new Promise<void>((done) =>
+    real.afterMicrotasks(() => done(void order.push('after'))),
+  );
+  for (let i = 0; i < 10; i++) await undefined;
+  order.push('microtasks');
+  await within(DEADLINE_MS, 'afterMicrotasks', after);
+  assert.equal(order, ['microtasks', 'after']);
   const never = new AbortController();
   await within(DEADLINE_MS, 'unrefDelay', real.unrefDelay(1, never.signal));
   const ended = real.unrefDelay(1_000_000, never.signal);

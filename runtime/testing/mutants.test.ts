@@ -4,6 +4,7 @@ import { JOURNAL_MUTANTS } from '../store/journal/testing/journal-mutants.ts';
 import { PROCESS_MUTANTS } from '../store/processes/testing/process-mutants.ts';
 import { HAND_OVER_MUTANTS } from './hand-over-mutants.ts';
 import { LOG_MUTANTS } from './log-mutants.ts';
+import { MAILBOX_MUTANTS } from './mailbox-mutants.ts';
 import { RECOVERY_MUTANTS } from './recovery-mutants.ts';
 import { testMutants } from './simulation/mutant-copy.ts';
 import { WAKE_UP_MUTANTS } from './wake-up-mutants.ts';
@@ -16,5 +17,6 @@ await testMutants(mutants, [
   ...PROCESS_MUTANTS,
   ...HAND_OVER_MUTANTS,
   ...WAKE_UP_MUTANTS,
+  ...MAILBOX_MUTANTS,
 ]);
 mutants.run();

@@ -8,6 +8,9 @@ import { install } from '@sinonjs/fake-timers';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { within } from '../../../shared-memory/testing/within.ts';
+import type { TangoMap } from '../../map/tango-map.ts';
+import type { Tango } from '../../tango.ts';
+import { withCaseFilter } from '../support/case-filter.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 60_000;
@@ -32,7 +35,7 @@ const FRAMEWORKS: Record<string, () => Fakes> = {
   },
 };
 
-const fakeTimers = suite('fake timers');
+const fakeTimers = withCaseFilter(suite('fake timers'));
 
 for (const [name, fake] of Object.entries(FRAMEWORKS)) {
   for (const link of LINKS) {
@@ -47,6 +50,52 @@ for (const [name, fake] of Object.entries(FRAMEWORKS)) {
       }
     });
   }
+}
+
+const AWAITED_CALLS: Record<
+  string,
+  (tango: Tango, map: TangoMap<string, number>) => Promise<unknown>
+> = {
+  'log.append()': (tango) => tango.log.append(Uint8Array.of(1)),
+  'set()': (_, map) => map.set('a', 1),
+  'transact()': (tango, map) => tango.transact(() => map.setSync('a', (map.get('a') ?? 0) + 1)),
+};
+/** A loop that shares its ticks must yield long before it has made this many calls. */
+const CALLS_MAX = 50_000;
+const TICKS = 20;
+
+const CLOCKS: typeof FRAMEWORKS = {
+  'real timers': () => ({ tick() {}, remove() {} }),
+  ...FRAMEWORKS,
+  'a fake nextTick()': () => {
+    const clock = install();
+    return { tick: (ms) => void clock.tick(ms), remove: () => clock.uninstall() };
+  },
+};
+
+for (const [name, fake] of Object.entries(CLOCKS)) {
+  fakeTimers(`a loop of awaited calls on the mailbox link lets timers run: ${name}`, async () => {
+    const logs = new OpenedLogs({ link: 'mailbox' });
+    const tango = await logs.open();
+    const map = await tango.map<string, number>('m');
+    let ticks = 0;
+    const timer = setInterval(() => ticks++, 1);
+    const fakes = fake();
+    try {
+      for (const [what, call] of Object.entries(AWAITED_CALLS)) {
+        let [calls, seen] = [0, ticks];
+        for (const end = ticks + TICKS; ticks < end; calls++) {
+          if (ticks > seen) [calls, seen] = [0, ticks];
+          assert.ok(calls < CALLS_MAX, `${what} yields to the event loop`);
+          await call(tango, map);
+        }
+      }
+    } finally {
+      fakes.remove();
+      clearInterval(timer);
+      await logs.close();
+    }
+  });
 }
 
 async function useAll(logs: OpenedLogs, { tick }: Fakes): Promise<void> {

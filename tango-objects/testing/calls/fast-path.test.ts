@@ -8,7 +8,7 @@ import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtu
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { open, type Tango } from '../../tango.ts';
-import { expireSession, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
+import { expireSession, LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const LOG_BYTES = 2 ** 22;
 
@@ -21,7 +21,7 @@ async function untilFast(tango: Tango): Promise<void> {
   const counter = await tango.counter('probe');
   await until('a change takes the fast path', () => {
     const [wasOpen, disturbed] = [
-      !calls.isPending && path.tryOpen(),
+      !calls.isPending && (path.tryOpen() || path.maySend()),
       client.counters.get(Counter.DISTURBED_APPENDS),
     ];
     counter.increaseSync(1);
@@ -76,12 +76,14 @@ const CAUSES: Readonly<Record<string, (tango: Tango) => Promise<unknown>>> = {
 };
 
 for (const [cause, bringAbout] of Object.entries(CAUSES)) {
-  fastPath(`after ${cause}`, async () => {
-    const tango = await logs.openWithThreads();
-    await untilFast(tango);
-    await bringAbout(tango);
-    await untilFast(tango);
-  });
+  for (const link of LINKS) {
+    fastPath(`after ${cause}: ${link}`, async () => {
+      const tango = await logs.openWithThreads({ link });
+      await untilFast(tango);
+      await bringAbout(tango);
+      await untilFast(tango);
+    });
+  }
 }
 
 fastPath('after a full disk', async () => {
