@@ -10,7 +10,6 @@ import * as assert from 'uvu/assert';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
-import { withCaseFilter } from '../support/case-filter.ts';
 import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 60_000;
@@ -35,7 +34,7 @@ const FRAMEWORKS: Record<string, () => Fakes> = {
   },
 };
 
-const fakeTimers = withCaseFilter(suite('fake timers'));
+const fakeTimers = suite('fake timers');
 
 for (const [name, fake] of Object.entries(FRAMEWORKS)) {
   for (const link of LINKS) {

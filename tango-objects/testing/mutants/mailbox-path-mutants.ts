@@ -11,14 +11,8 @@ function mutant(what: string, file: string, words: string, ...edits: Mutant['edi
 }
 
 function starves(what: string, from: string, to: string): Mutant {
-  const env = { CASE: 'real timers' };
-  const test = 'tango-objects/testing/calls/fake-timers';
-  return {
-    what,
-    file: 'shared-memory/idle',
-    edits: [[from, to]],
-    seenBy: [test, /yields to the/, env],
-  };
+  const file = 'shared-memory/idle';
+  return { what, file, edits: [[from, to]], seenBy: [file, /the event loop runs/] };
 }
 
 export const MAILBOX_PATH_MUTANTS: readonly Mutant[] = [
