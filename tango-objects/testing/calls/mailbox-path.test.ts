@@ -94,7 +94,7 @@ test('changes are rejected at the data limit, whatever their size', async () => 
   }
 });
 
-test('a change is rejected if its session was lost, even after a later change has been accepted', async () => {
+test('a change is rejected if its session was lost, even if the path has reopened', async () => {
   const { writer, counter } = await setUp();
   const session = viewsOf(writer).sessions.own;
   await (await writer.lock('lock')).acquire();
