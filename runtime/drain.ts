@@ -48,6 +48,8 @@ export async function drain(
   const isDone = (): boolean =>
     isSettled &&
     !views.calls.isPending &&
+    // A transaction function that calls close() may be running outside the call queue.
+    views.transactions.current === undefined &&
     !hasMultiStepCalls() &&
     (owner?.backend.isReadyToClose() ?? true);
   while (!hasLogEnded()) {

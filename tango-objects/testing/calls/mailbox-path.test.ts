@@ -166,6 +166,8 @@ test('a closing owner sees that a blocking transaction is pending', async () => 
   writer.aroundAppend(FIRST_OBJECT_ID, { after: () => seen.push(isPending()) });
   writer.transactSync(() => counter.addSync(1));
   assert.equal([...seen, isPending()], [true, false]);
+  writer.transactSync(() => counter.value);
+  assert.not(isPending(), 'a transaction without changes has ended');
 });
 
 test('a transaction that conflicts in its first attempt runs again', async () => {
@@ -190,6 +192,37 @@ test('close() stores the changes in flight, and later changes are rejected', asy
   await closed;
   assert.equal(await Promise.all(calls), [1, 11]);
   assert.is((await owner.counter('counter')).value, 11);
+});
+
+for (const method of ['transact', 'transactSync'] as const) {
+  test(`${method}() commits, even after a conflict, if its function calls close()`, async () => {
+    for (const added of [0, 10]) {
+      const { owner, writer, counter } = await setUp();
+      const foreign = await owner.counter('counter');
+      let closed: Promise<void> | undefined;
+      const result = await writer[method](() => {
+        if (closed === undefined && added > 0) foreign.addSync(added);
+        const sum = counter.addSync(1);
+        closed = writer.close();
+        return sum;
+      });
+      await closed;
+      assert.equal([result, foreign.value], [added + 1, added + 1]);
+    }
+  });
+}
+
+test('close() rejects if it was called by a transaction that cannot be stored', async () => {
+  const writer = await attachScripted((await setUp()).owner.handle, 'mailbox');
+  const counter = await writer.counter('counter');
+  writer.failAppend(FIRST_OBJECT_ID, new TangoError('ERR_TIMEOUT', 'no reply'));
+  const transact = () =>
+    writer.transact(() => {
+      counter.addSync(1);
+      writer.close().catch(() => {});
+    });
+  assert.is(await codeOf(transact), 'ERR_TIMEOUT');
+  assert.is(await codeOf(() => writer.close()), 'ERR_TIMEOUT');
 });
 
 test.run();

@@ -21,8 +21,8 @@ export const MAILBOX_PATH_MUTANTS: readonly Mutant[] = [
     'this.isOpen || this.#revalidate()',
   ]),
   mutant('the mailbox link appends a commit through the lane', TRANSACTIONS, 'each kind of call', [
-    'client.usesFastPath && this.#tryCommit',
-    'this.#tryCommit',
+    'if (!fastPath.tryOpen())',
+    'if (!fastPath.tryOpen() && !fastPath.maySend())',
   ]),
   mutant('a store takes the mailbox path', FAST_PATH, 'a store keeps', [
     ' && !memory.capabilities.outlivesProcess',
@@ -59,6 +59,21 @@ export const MAILBOX_PATH_MUTANTS: readonly Mutant[] = [
   mutant('a first attempt does not count as pending', TRANSACTIONS, 'a closing owner', [
     'client.pending.setCalls(true);',
     ';',
+  ]),
+  mutant(
+    'a first attempt counts as pending only after its function',
+    TRANSACTIONS,
+    'cannot be stored',
+    ['client.pending.setCalls(true);', ';'],
+    ['if (calls.isPending)', 'client.pending.setCalls(true); if (calls.isPending)'],
+  ),
+  mutant('a first attempt without changes stays pending', TRANSACTIONS, 'a closing owner', [
+    'client.pending.setCalls(false);',
+    ';',
+  ]),
+  mutant('close() overlooks the transaction that calls it', 'runtime/drain', 'calls close', [
+    'views.transactions.current === undefined',
+    'true',
   ]),
   starves(
     'a loop of awaited calls never leaves its tick',
