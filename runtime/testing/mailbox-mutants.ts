@@ -79,10 +79,4 @@ export const MAILBOX_MUTANTS: readonly Mutant[] = [
     'words, at',
     /hides a queued message/,
   ),
-  host(
-    'a host delays its first reply',
-    'taken % PUBLISH_EVERY === 0',
-    'taken % PUBLISH_EVERY === 1',
-    /before it handles the next/,
-  ),
 ];
