@@ -1,5 +1,5 @@
 /**
- * The entry point for `require`, on Node 20.19 and later. It exports the same values and types as index.ts.
+ * The entry point for `require`. It exports the same values and types as index.ts.
  * The build replaces its code (tools/build/join.ts).
  */
 import type * as esm from './index.ts' with { 'resolution-mode': 'import' };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { EXTRA_WORDS_MAX, Message } from './message.ts';
@@ -72,8 +72,8 @@ function usedMessage(): Message {
   );
 }
 
-codec('decodes what was encoded, whatever was in the message before', () => {
-  fc.assert(
+codec('decodes what was encoded, whatever was in the message before', async () => {
+  await fc.assert(
     fc.property(anyFields, fc.array(anyWord, { maxLength: 40 }), fc.nat(9), (fields, extra, at) => {
       const message = messageOf(fields, extra);
       const words = new Int32Array(at + messageWords(message));
@@ -87,8 +87,8 @@ codec('decodes what was encoded, whatever was in the message before', () => {
   );
 });
 
-codec('writes exactly messageWords() words, starting with the length', () => {
-  fc.assert(
+codec('writes exactly messageWords() words, starting with the length', async () => {
+  await fc.assert(
     fc.property(anyFields, fc.array(anyWord, { maxLength: 9 }), (fields, extra) => {
       const message = messageOf(fields, extra);
       const length = messageWords(message);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../shared-memory/testing/amounts.ts';
@@ -595,9 +595,9 @@ function rebuildAll(log: ModelLog): number {
   return rebuilds;
 }
 
-nextProjection('keeps every complete position through any sequence of steps', () => {
+nextProjection('keeps every complete position through any sequence of steps', async () => {
   const seen = { splits: 0, rebuilds: 0, losses: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(anyLog, ({ chains, replicas, steps }) => {
       const log = new ModelLog(chains, replicas);
       for (const step of steps) {
@@ -614,9 +614,9 @@ nextProjection('keeps every complete position through any sequence of steps', ()
   assert.ok(seen.splits > 2 && seen.rebuilds > 20 && seen.losses > 10, JSON.stringify(seen));
 });
 
-nextProjection('is one range again when all lost units are rebuilt', () => {
+nextProjection('is one range again when all lost units are rebuilt', async () => {
   let splits = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(anyLog, ({ chains, replicas, steps }) => {
       const log = new ModelLog(chains, 1 + replicas);
       const first = log.current.ranges[0].extents;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { UnitId } from './actor-ids.ts';
@@ -186,8 +186,8 @@ projection('counts the addresses that a range uses in each extent', () => {
   assert.is(rowsOf({ from: 10, extents: extentsAt(0) }, 0), Number.POSITIVE_INFINITY);
 });
 
-projection('maps no two positions to the same place', () => {
-  fc.assert(
+projection('maps no two positions to the same place', async () => {
+  await fc.assert(
     fc.property(anyRanges, (ranges) => {
       const map = mapOf(ranges);
       const places = new Set<string>();
@@ -202,12 +202,12 @@ projection('maps no two positions to the same place', () => {
   );
 });
 
-projection('finds the tail above any set of writes, complete or not', () => {
+projection('finds the tail above any set of writes, complete or not', async () => {
   const anyWrites = fc.array(
     fc.record({ row: fc.nat(ROWS - 1), replicas: fc.integer({ min: 1, max: 3 }) }),
     { maxLength: 10 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anyRanges, anyWrites, fc.nat(50), (ranges, writes, older) => {
       const map = mapOf(ranges);
       const limits = new Map<UnitId, number>();
@@ -233,8 +233,8 @@ projection('finds the tail above any set of writes, complete or not', () => {
   );
 });
 
-projection('finds the first position of the active range that has no slot', () => {
-  fc.assert(
+projection('finds the first position of the active range that has no slot', async () => {
+  await fc.assert(
     fc.property(anyRanges, fc.array(fc.nat(80), { minLength: 40 }), (ranges, limits) => {
       const map = mapOf(ranges);
       const limitOf = (unit: UnitId): number => limits[unit];
@@ -247,8 +247,8 @@ projection('finds the first position of the active range that has no slot', () =
   );
 });
 
-projection('translates a prefix trim into an address for each extent', () => {
-  fc.assert(
+projection('translates a prefix trim into an address for each extent', async () => {
+  await fc.assert(
     fc.property(anyRanges, fc.nat(120), (ranges, position) => {
       const map = mapOf(ranges);
       const expected: { unit: UnitId; address: number }[] = [];

@@ -9,7 +9,7 @@
 import { closeSync, openSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { devNull } from 'node:os';
-import { extname } from 'node:path';
+import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { TangoError } from '../common/tango-error.ts';
@@ -133,6 +133,11 @@ export function requirePackage(name: string, main?: string): unknown {
     packages.set(name, requirePackage(`${name}/${main}`));
   }
   return packages.get(name);
+}
+
+/** Returns the path of a file that its package does not export, relative to a module that it does export. */
+export function pathBeside(name: string, path: string): string {
+  return join(createRequire(MODULE_URL!).resolve(name), '..', path);
 }
 
 // Never called. File tracers follow this import, which webpack is told to skip. As a property of a function

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
@@ -93,9 +93,9 @@ checkpoint('rejects a wrong magic number, or a part number out of range', () => 
   assert.is(decodeCheckpoint(counted, 4), undefined);
 });
 
-checkpoint('rejects garbage without throwing', () => {
+checkpoint('rejects garbage without throwing', async () => {
   const garbage = fc.uint8Array({ maxLength: 400 });
-  fc.assert(fc.property(garbage, (bytes) => decodeCheckpoint(bytes, 4) === undefined));
+  await fc.assert(fc.property(garbage, (bytes) => decodeCheckpoint(bytes, 4) === undefined));
 });
 
 checkpoint.run();

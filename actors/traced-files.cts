@@ -15,7 +15,8 @@ require.resolve('node:domain');
 require.resolve('piscina');
 
 // Name the addon of every platform, because a server may be built on one platform and run on another.
-require.resolve('fs-native-extensions/package.json');
+// The package does not export these files. `@vercel/nft` finds them nevertheless, and Turbopack follows the
+// pattern in addonOf().
 require.resolve('fs-native-extensions/prebuilds/android-arm/fs-native-extensions.node');
 require.resolve('fs-native-extensions/prebuilds/android-arm64/fs-native-extensions.node');
 require.resolve('fs-native-extensions/prebuilds/android-ia32/fs-native-extensions.node');
@@ -26,3 +27,8 @@ require.resolve('fs-native-extensions/prebuilds/linux-arm64/fs-native-extensions
 require.resolve('fs-native-extensions/prebuilds/linux-x64/fs-native-extensions.node');
 require.resolve('fs-native-extensions/prebuilds/win32-arm64/fs-native-extensions.node');
 require.resolve('fs-native-extensions/prebuilds/win32-x64/fs-native-extensions.node');
+
+const { dirname, join } = require('node:path');
+const locks = dirname(require.resolve('fs-native-extensions/package'));
+exports.addonOf = (platform: string): unknown =>
+  require(join(locks, `prebuilds/${platform}/fs-native-extensions.node`));

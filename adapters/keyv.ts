@@ -28,7 +28,7 @@ export function store(map: CacheMap, options?: StoreOptions): keyv.KeyvStorageAd
 }
 
 class TangoKeyvStore extends CacheStore {
-  // The types of Node 20 describe these two methods more loosely than keyv accepts.
+  // Older versions of `@types/node` describe these two methods more loosely than keyv accepts.
   declare listeners: keyv.KeyvStorageAdapter['listeners'];
   declare rawListeners: keyv.KeyvStorageAdapter['rawListeners'];
   #capabilityReads = 0;

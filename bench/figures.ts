@@ -42,8 +42,6 @@ async function main(): Promise<void> {
   const options = { quick: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } } as const;
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
   if (values.help) return console.log(USAGE);
-  if (!process.version.startsWith('v24.'))
-    console.error(`The published figures use Node 24, but this is Node ${process.version}.`);
   // The page shows no earlier build, so the experiments must not spend time on one.
   delete process.env.TANGOLOG_BASELINE;
   await measureFigures(values.quick ?? false, positionals.join(' ') || undefined);

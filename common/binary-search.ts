@@ -8,7 +8,7 @@ export function countOf<T>(list: readonly T[], isWanted: (element: T) => boolean
 /** Returns how many leading indexes pass `test`, which must fail for all later indexes, in O(log n). */
 export function countWhile(length: number, test: (index: number) => boolean): number {
   let low = 0;
-  for (let high = length; low < high; ) {
+  for (let high = length; low < high;) {
     const at = (low + high) >>> 1;
     if (test(at)) low = at + 1;
     else high = at;

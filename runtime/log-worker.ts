@@ -25,10 +25,7 @@ export interface LogThreadData extends ActorThreadData {
 
 void start(workerData as LogThreadData);
 
-/**
- * Starts the thread. This is not top-level code, because Node crashes the process if a worker is terminated
- * while a module with top-level await is starting.
- */
+/** Starts the thread. This is not top-level code, because the bundle is CommonJS. */
 async function start(data: LogThreadData): Promise<void> {
   markLibraryThread();
   const { thread, incarnation, times, backend } = data;

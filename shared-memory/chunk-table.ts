@@ -126,7 +126,7 @@ export class ChunkTable {
    * if no chunk has that space. Returns NO_CHUNK if the buffer cannot grow.
    */
   lease(tenant: number, bytes: number, hint = 0): number {
-    for (let first = hint; ; ) {
+    for (let first = hint; ;) {
       const allocated = this.allocated();
       for (let i = 0; i < allocated; i++) {
         const chunk = (first + i) % allocated;

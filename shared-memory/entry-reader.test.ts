@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
@@ -98,10 +98,10 @@ entryReader('locates an entry with all its fields', () => {
   assert.ok(reader.confirm(3));
 });
 
-entryReader('reads back what was staged, of any size and with any number of streams', () => {
+entryReader('reads back what was staged, of any size and with any number of streams', async () => {
   const anyPayload = fc.uint8Array({ maxLength: 300 });
   const anyPosition = fc.maxSafeNat();
-  fc.assert(
+  await fc.assert(
     fc.property(anyPayload, fc.nat(32), anyPosition, (payload, streams, position) => {
       const unit = freshUnit();
       const headers = Int32Array.from({ length: streams * HEADER_WORDS }, (_, i) => i);
@@ -301,9 +301,9 @@ entryReader('detects corrupted memory, and reports the position', () => {
   }
 });
 
-entryReader('survives an arbitrary reference', () => {
+entryReader('survives an arbitrary reference', async () => {
   const anyReference = fc.integer({ min: 8, max: 2 ** 31 - 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(anyReference, (reference) => {
       const unit = freshUnit();
       unit.slots.tryWrite(0, reference);

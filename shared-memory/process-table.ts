@@ -213,7 +213,7 @@ function listAt(version: number): number {
 
 function decode(words: readonly number[]): ReportsByProcess {
   const known: ReportsByProcess = new Map();
-  for (let at = 0; at < words.length; ) {
+  for (let at = 0; at < words.length;) {
     const [process, upTo, count] = words.slice(at, (at += PROCESS_WORDS));
     const sessions = new Map<number, number>();
     for (let i = 0; i < count; i++, at += 2) sessions.set(words[at], words[at + 1]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Quiescence } from './quiescence.ts';
@@ -54,10 +54,10 @@ quiescence('does not wait for the next tenant of an index whose thread died in f
   assert.ok(wait.passed());
 });
 
-quiescence('passes exactly when the flights at the time of begin() have ended', () => {
+quiescence('passes exactly when the flights at the time of begin() have ended', async () => {
   const anyThread = fc.nat(THREADS - 1);
   const anyStep = fc.tuple(fc.constantFrom('toggle', 'toggle', 'begin', 'look'), anyThread);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
       const [wait, table] = fresh();
       const awaited = new Set<number>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { STREAM_INDEX_OFFSET } from './sequencer-layout.ts';
@@ -80,9 +80,9 @@ sequencer('serves no thread between requireBuild() and the build', () => {
   assert.ok(memory.serves(3));
 });
 
-sequencer('never lowers an epoch or a mark', () => {
+sequencer('never lowers an epoch or a mark', async () => {
   const memory = fresh();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat({ max: 1_000_000 }), { minLength: 1 }), (values) => {
       for (const value of values) {
         const before = [memory.sealedEpoch(), memory.requiredBuildEpoch(), memory.builtEpoch()];
@@ -363,8 +363,8 @@ function take(memory: SequencerMemory, model: Model, step: Step): void {
   }
 }
 
-sequencer('behaves like a Map for any sequence of operations', () => {
-  fc.assert(
+sequencer('behaves like a Map for any sequence of operations', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 14 }),
       fc.array(anyStep, { maxLength: 80, size: 'max' }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Backpointers, linkIntoStream, streamOfHeader } from './stream-header.ts';
@@ -72,8 +72,8 @@ const anyWords = fc.oneof(
 );
 
 for (const k of KS) {
-  streamHeader(`encodes with K = ${k} what the paper's format can represent`, () => {
-    fc.assert(
+  streamHeader(`encodes with K = ${k} what the paper's format can represent`, async () => {
+    await fc.assert(
       fc.property(anyHistory, ({ position, history }) => {
         assert.equal(roundTrip(k, position, history), model(k, position, history));
       }),
@@ -83,8 +83,8 @@ for (const k of KS) {
 
   streamHeader(
     `gives with K = ${k} the latest entries without a gap, all of them if complete`,
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(anyHistory, ({ position, history }) => {
           const { positions, complete } = roundTrip(k, position, history);
           assert.equal(positions, history.slice(0, positions.length));
@@ -96,10 +96,10 @@ for (const k of KS) {
     },
   );
 
-  streamHeader(`decodes any garbage to strictly decreasing positions with K = ${k}`, () => {
+  streamHeader(`decodes any garbage to strictly decreasing positions with K = ${k}`, async () => {
     const garbage = fc.array(anyWords, { minLength: 1 + k / 2, maxLength: 1 + k / 2 });
     const anyPosition = fc.oneof(fc.nat(10), fc.maxSafeNat());
-    fc.assert(
+    await fc.assert(
       fc.property(garbage, anyPosition, (words, position) => {
         const { positions } = decode(k, Int32Array.from(words), position);
         assert.ok(positions.length <= k);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import {
@@ -26,8 +26,8 @@ function freshLongs(): BigInt64Array {
   return new BigInt64Array(new SharedArrayBuffer(32));
 }
 
-words('joins the two words of every position back to it', () => {
-  fc.assert(
+words('joins the two words of every position back to it', async () => {
+  await fc.assert(
     fc.property(anyPosition, (position) => {
       const [low, high] = [lowWord(position), highWord(position)];
       assert.is(low, low | 0, 'the low word is a signed word');
@@ -47,9 +47,9 @@ words('joins words that went through an Int32Array', () => {
   }
 });
 
-words('loads the position that was stored, and touches no neighbour', () => {
+words('loads the position that was stored, and touches no neighbour', async () => {
   const longs = freshLongs();
-  fc.assert(
+  await fc.assert(
     fc.property(anyPosition, (position) => {
       storeLong(longs, 1, position);
       assert.is(loadLong(longs, 1), position);
@@ -59,8 +59,8 @@ words('loads the position that was stored, and touches no neighbour', () => {
   );
 });
 
-words('raises a word and never lowers it', () => {
-  fc.assert(
+words('raises a word and never lowers it', async () => {
+  await fc.assert(
     fc.property(fc.array(anyPosition, { minLength: 1 }), (positions) => {
       const longs = freshLongs();
       for (const position of positions) raiseLong(longs, 0, position);

@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 90
     # .ci/run installs Debian packages as root.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The tests kill processes, which init must reap. They also create namespaces, install their own system
       # call filters, and put stores into /dev/shm.
       options: --init --cap-add SYS_ADMIN --security-opt seccomp=unconfined --shm-size 4g
@@ -24,7 +24,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # .ci/run installs further versions of Node from conda-forge.
+      # .ci/run installs Windows' Node from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -37,7 +37,6 @@ jobs:
       fail-fast: false
       matrix:
         os: [macos-latest, windows-latest]
-        node: [20, 24]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     steps:
@@ -46,7 +45,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
       - name: Install the package, and run the README's program
         run: .ci/install
         shell: bash

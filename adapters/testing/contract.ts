@@ -53,5 +53,5 @@ export async function letsEventLoopRun(step: () => Promise<unknown>): Promise<bo
 
 /** Busy-waits for `ms` milliseconds. */
 export function work(ms: number): void {
-  for (const end = performance.now() + ms; performance.now() < end; );
+  for (const end = performance.now() + ms; performance.now() < end;);
 }

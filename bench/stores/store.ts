@@ -117,11 +117,7 @@ export interface ZooKeeperLocation {
 
 /** How a client reaches its store. */
 export type Location =
-  | TangoLocation
-  | FileLocation
-  | ThreadLocation
-  | RedisLocation
-  | ZooKeeperLocation;
+  TangoLocation | FileLocation | ThreadLocation | RedisLocation | ZooKeeperLocation;
 export type StoreName = Location['store'];
 
 export interface StoreParts extends Pick<Store, 'transact' | 'counts'> {

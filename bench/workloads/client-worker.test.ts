@@ -39,7 +39,7 @@ async function traceClient(path: string): Promise<void> {
     const plan = { ms: 50, intervalMs: 100 };
     await ask({ open: { url, plan, knobs: {} as never, index: 0, data: 0, log: undefined } });
     const load = { ms: plan.ms, window: 1 };
-    for (let calls = 0; calls < WARM_UP_CALLS; ) {
+    for (let calls = 0; calls < WARM_UP_CALLS;) {
       calls += (await ask({ load: { ...load, samples: 1, includesUntimed: true } })).counts.calls;
     }
     await ask({ load });

@@ -123,7 +123,7 @@ class Failures {
   ): Promise<void> {
     const kill = this.#kill;
     const memory = new LogMemory(tango.handle.buffers);
-    for (let dueMs = startMs + killEveryMs / 2; dueMs < endMs; ) {
+    for (let dueMs = startMs + killEveryMs / 2; dueMs < endMs;) {
       await setTimeout(Math.max(0, dueMs - processMs()));
       await untilRecovered(memory);
       if (processMs() >= endMs) break;

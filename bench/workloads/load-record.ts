@@ -115,7 +115,7 @@ export class LoadRecord {
    * call `everyMs` less. The cost does not depend on their number, which may be billions.
    */
   addBacklog(calls: number, longestMs: number, everyMs: number): void {
-    for (let added = 0; added < calls; ) {
+    for (let added = 0; added < calls;) {
       const ms = longestMs - added * everyMs;
       const bucket = bucketOf(ms * NANOSECONDS_PER_MS);
       const widthMs = Math.max(0, ms - lowestValueOf(bucket) / NANOSECONDS_PER_MS);

@@ -1,6 +1,6 @@
 /** The export part of every object's contract: importing a running log's export yields the same object. */
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import { inLongRun, SEED } from '../../shared-memory/testing/amounts.ts';
 import { open } from '../../tango-objects/tango.ts';
@@ -29,9 +29,12 @@ for (const [i, place] of LOCATIONS.entries()) {
   atLocation(place, inLongRun(imports))(
     `imported objects keep matching their models, exported ${place}, SEED=${SEED}`,
     async () => {
-      const objects = CONTRACTS.flatMap((contract) => {
-        const draw = { seed: LOCATIONS.length * SEED + i, numRuns: OBJECTS_A_CONTRACT };
-        return fc.sample(stepsOf(contract.calls, 12), draw).map((steps, n) => {
+      const draw = { seed: LOCATIONS.length * SEED + i, numRuns: OBJECTS_A_CONTRACT };
+      const samples = await Promise.all(
+        CONTRACTS.map(({ calls }) => fc.sample(stepsOf(calls, 12), draw)),
+      );
+      const objects = CONTRACTS.flatMap((contract, index) => {
+        return samples[index].map((steps, n) => {
           return {
             contract,
             steps,

@@ -57,7 +57,7 @@ export function encodeEntries(entries: readonly ClusterEntry[]): Uint8Array {
  */
 export function* decodeEntries(bytes: Uint8Array): Generator<ClusterEntry, void> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const payloadBytes = view.getUint32(at, true);
     const streamCount = view.getUint16(at + 4, true);
     // This includes the reserved byte, so that a flag from a later format results in an unknown kind.

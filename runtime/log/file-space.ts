@@ -352,7 +352,7 @@ export class FileSpace {
   /** Returns true once `needed()` bytes are allocated or the disk rejects writes, and otherwise false. */
   *#tryAllocate(needed: () => number, deadline?: TimeLimit): Procedure<boolean> {
     const client = this.#client;
-    for (let hasMeasured = false; ; ) {
+    for (let hasMeasured = false; ;) {
       if (needed() <= client.space.allocated() || this.#isRejecting) return true;
       if (needed() <= client.space.free()) yield* this.#grow(needed, deadline);
       else if (hasMeasured || this.#measuredAt === client.tail()) return false;

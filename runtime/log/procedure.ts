@@ -81,7 +81,7 @@ export function* unlessCancelled<T>(
   isCancelled: () => boolean,
 ): Procedure<T | undefined> {
   try {
-    for (let step = procedure.next(AFTER_PAUSE); ; ) {
+    for (let step = procedure.next(AFTER_PAUSE); ;) {
       if (step.done) return step.value;
       if (isCancelled()) return undefined;
       const effect = step.value;

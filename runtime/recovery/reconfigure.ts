@@ -208,7 +208,7 @@ function* drainFlights(
   // This thread is in flight too. The pause ends its flight.
   yield* pause(0);
   // A flight takes microseconds, unless its thread is waiting for a core or has died unnoticed.
-  for (let pauseMs = DRAIN_CHECK_MS; !quiescence.passed() && client.isCurrent; ) {
+  for (let pauseMs = DRAIN_CHECK_MS; !quiescence.passed() && client.isCurrent;) {
     if (deadline.passed)
       throw timeoutError('a reconfiguration', 'a thread has not finished its current step');
     yield* pause(pauseMs);

@@ -51,9 +51,7 @@ const SLOW_MS = 3;
 const ROUNDING_MS = 1e-9;
 
 type Step =
-  | { readonly timer: number }
-  | { readonly message: Int32Array }
-  | { readonly call: () => void };
+  { readonly timer: number } | { readonly message: Int32Array } | { readonly call: () => void };
 
 export class HostedActor implements Actor, ActorContext {
   readonly role: string;

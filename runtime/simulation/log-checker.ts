@@ -13,13 +13,7 @@ export type OperationKind = 'append' | 'read' | 'play' | 'trim' | 'trim prefix' 
  *   trim, tail    'ok' · 'failed' (a trim may still have taken effect)
  */
 export type OperationOutcome =
-  | 'ok'
-  | 'value'
-  | 'junk'
-  | 'trimmed'
-  | 'unwritten'
-  | 'failed'
-  | 'unknown';
+  'ok' | 'value' | 'junk' | 'trimmed' | 'unwritten' | 'failed' | 'unknown';
 
 /** One operation of a history. A fill that returns the decided entry is recorded as a read. */
 export interface LoggedOperation {

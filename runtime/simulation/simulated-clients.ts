@@ -30,15 +30,7 @@ const CHANGE_CHANCE = 0.08;
 const BATCH_CHANCE = 0.4;
 
 type Step =
-  | 'append'
-  | 'read'
-  | 'fill'
-  | 'trim'
-  | 'trim prefix'
-  | 'tail'
-  | 'play'
-  | 'abandon'
-  | 'checkpoint';
+  'append' | 'read' | 'fill' | 'trim' | 'trim prefix' | 'tail' | 'play' | 'abandon' | 'checkpoint';
 
 const STEPS: readonly Step[] = [
   ...Array<Step>(9).fill('append'),

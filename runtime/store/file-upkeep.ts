@@ -79,7 +79,7 @@ export class FileUpkeep {
     // Read the total FIRST, so that an entry that is appended meanwhile lowers the result.
     fileUsage.setAllocatedEnd(usage.total() - this.#bytesAfter(writer) + allocated);
     // Repeat if another thread has found a quota meanwhile, because its estimate may have been overwritten.
-    for (let quotaSize = -1; quotaSize !== fileUsage.quotaSize(); ) {
+    for (let quotaSize = -1; quotaSize !== fileUsage.quotaSize();) {
       quotaSize = fileUsage.quotaSize();
       const growth = writer.freeBytes(this.#growthBytes(writer, quotaSize)) - allocated;
       fileUsage.setGrowthBytes(growth);

@@ -143,7 +143,7 @@ function endOfBatches({ file, shape, segments, end }: SegmentWriter, at: number)
   const lastChecksum = isLast ? end.checksum : loader.firstHeaderAt(offsetOf(at + 1))?.before;
   const limit = offsetOf(at) + shape.segmentBytes;
   let offset = offsetOf(at);
-  for (let batch = loader.firstHeaderAt(offset); batch !== undefined; ) {
+  for (let batch = loader.firstHeaderAt(offset); batch !== undefined;) {
     offset += batch.bytes;
     if (lastChecksum !== undefined && batch.checksum === (lastChecksum | 0)) {
       const mark = offset < limit ? loader.load(offset, END_MARK_BYTES) : -1;

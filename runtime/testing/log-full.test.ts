@@ -46,7 +46,7 @@ const BATCH = 64;
 async function fillUp(log: SharedLog, length: number, most = 100_000): Promise<Written> {
   const written = new Map<Position, number>();
   let number = 0;
-  for (let before = -1; written.size > before && written.size < most; ) {
+  for (let before = -1; written.size > before && written.size < most;) {
     before = written.size;
     const appends = Array.from({ length: Math.min(BATCH, most - before) }, async () => {
       const own = number++;

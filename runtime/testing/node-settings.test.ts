@@ -42,9 +42,7 @@ inLongRun(settings)("the application's preloads do not run in the log's threads"
 });
 
 settings('open() explains the failure when Node forbids threads', async () => {
-  const { allowedNodeEnvironmentFlags: known } = process;
-  const flag = known.has('--permission') ? '--permission' : '--experimental-permission';
-  const denied = await opened(['--no-warnings', flag, '--allow-fs-read=*']);
+  const denied = await opened(['--no-warnings', '--permission', '--allow-fs-read=*']);
   assert.match(denied, /^TangoError ERR_UNSUPPORTED: .*is not permitted to start them/);
 });
 

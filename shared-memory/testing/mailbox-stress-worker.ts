@@ -23,7 +23,7 @@ function sendAll({ buffer, offset, ringWords, records }: MailboxStress): void {
   const sender = new MailboxSender(words, offset, ringWords);
   const nobodyNotifies = new Int32Array(new SharedArrayBuffer(4));
   let spins = 0;
-  for (let number = 0; number < records; ) {
+  for (let number = 0; number < records;) {
     const length = lengthOfRecord(number);
     const index = sender.claim(length);
     if (index === NO_RECORD) {

@@ -37,17 +37,14 @@ export type MapChange<K = unknown, V = unknown> =
 
 /** An operation on a set, as {@link Tango.changes} reports it. */
 export type SetChange<T = unknown> =
-  | { readonly add: T }
-  | { readonly delete: T }
-  | { readonly clear: true };
+  { readonly add: T } | { readonly delete: T } | { readonly clear: true };
 
 /**
  * An operation on a register, as {@link Tango.changes} reports it. `expected` is present for
  * `compareAndSet`, which is reported if it reached the log, whether or not the comparison succeeded.
  */
 export type RegisterChange<T = unknown> =
-  | { readonly set: T }
-  | { readonly set: T; readonly expected: T | undefined };
+  { readonly set: T } | { readonly set: T; readonly expected: T | undefined };
 
 /**
  * An operation on a list, as {@link Tango.changes} reports it. `set`, `insert` and `delete` hold the index.
@@ -65,9 +62,7 @@ export type ListChange<T = unknown> =
  * even if it found the queue empty.
  */
 export type QueueChange<T = unknown> =
-  | { readonly push: readonly T[] }
-  | { readonly shift: true }
-  | { readonly clear: true };
+  { readonly push: readonly T[] } | { readonly shift: true } | { readonly clear: true };
 
 /**
  * An operation on ledgers, as {@link Tango.changes} reports it.

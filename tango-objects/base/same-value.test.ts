@@ -3,7 +3,7 @@
  * repeatedly.
  */
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { isDeepEqual, roundTrip } from './same-value.ts';
@@ -70,9 +70,9 @@ function deepEqual(one: unknown, other: unknown): boolean | undefined {
   }
 }
 
-same('agrees with util.isDeepStrictEqual, also for values with shared objects', () => {
+same('agrees with util.isDeepStrictEqual, also for values with shared objects', async () => {
   let equal = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(value, value, fc.boolean(), (one, other, isCopy) => {
       const compared = isCopy ? reordered(roundTrip(one)) : other;
       const expected = deepEqual([one], [compared]);
@@ -127,9 +127,9 @@ function isAlike(one: Node, other: Node, pairs: readonly (readonly boolean[])[])
   return (pairs[a][c] && pairs[b][d]) || (pairs[a][d] && pairs[b][c]);
 }
 
-same('treats cyclic values as equal if their structures are indistinguishable', () => {
+same('treats cyclic values as equal if their structures are indistinguishable', async () => {
   let equal = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(graph, (nodes) => {
       const [expected, objects] = [equalPairs(nodes), buildGraph(nodes)];
       for (const [i, one] of objects.entries()) {

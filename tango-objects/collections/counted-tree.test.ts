@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { heapBytes } from '../testing/support/heap-bytes.ts';
@@ -63,28 +63,31 @@ class TreeAndModel {
   }
 }
 
-counted('matches an array under random operations, and a fork does not affect the original', () => {
-  fc.assert(
-    fc.property(fc.nat(60), fc.constantFrom(4, 5, 8), fc.array(step), (length, width, steps) => {
-      const elements = Array.from({ length }, (_, i) => i);
-      const both = new TreeAndModel(new CountedTree(elements, width), elements.slice());
-      const below: [CountedTree<number>, number[]][] = [];
-      for (const one of steps) {
-        if (one[0] === 'fork') {
-          below.push([both.tree, both.plain]);
-          both.tree = both.tree.fork();
-          both.plain = both.plain.slice();
-        } else if (one[0] === 'back') {
-          const back = below.pop();
-          if (back !== undefined) [both.tree, both.plain] = back;
-        } else both.make(one);
-        both.check();
-      }
-      for (const [tree, plain] of below) new TreeAndModel(tree, plain).check();
-    }),
-    { numRuns: 300 },
-  );
-});
+counted(
+  'matches an array under random operations, and a fork does not affect the original',
+  async () => {
+    await fc.assert(
+      fc.property(fc.nat(60), fc.constantFrom(4, 5, 8), fc.array(step), (length, width, steps) => {
+        const elements = Array.from({ length }, (_, i) => i);
+        const both = new TreeAndModel(new CountedTree(elements, width), elements.slice());
+        const below: [CountedTree<number>, number[]][] = [];
+        for (const one of steps) {
+          if (one[0] === 'fork') {
+            below.push([both.tree, both.plain]);
+            both.tree = both.tree.fork();
+            both.plain = both.plain.slice();
+          } else if (one[0] === 'back') {
+            const back = below.pop();
+            if (back !== undefined) [both.tree, both.plain] = back;
+          } else both.make(one);
+          both.check();
+        }
+        for (const [tree, plain] of below) new TreeAndModel(tree, plain).check();
+      }),
+      { numRuns: 300 },
+    );
+  },
+);
 
 counted('inserts and deletes in the middle of many elements', () => {
   const count = 20_000;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { heapBytes } from '../testing/support/heap-bytes.ts';
@@ -24,8 +24,8 @@ const KEYS: readonly ((number: number) => unknown)[] = [
   (number) => [undefined, null, true, false, Number.NaN, 0, -0, '', 'a', 'ab'][number % 10],
 ];
 
-growing('matches a Map at every size, including the order', () => {
-  fc.assert(
+growing('matches a Map at every size, including the order', async () => {
+  await fc.assert(
     fc.property(steps, fc.constantFrom(...KEYS), fc.nat(40), (done, keyOf, mapMax) => {
       const plain = new Map<unknown, number | undefined>();
       const map = new GrowingMap<unknown, number | undefined>(mapMax);

@@ -8,7 +8,7 @@ export const END = Symbol('end');
 
 export class LazyIterator<T> implements IterableIterator<T> {
   static {
-    // Inherit from Iterator.prototype, which has map(), take(), toArray() and so on from Node 22 on.
+    // Inherit from Iterator.prototype, which has map(), take(), toArray() and so on.
     const builtIn = Object.getPrototypeOf(Object.getPrototypeOf([].values()));
     Object.setPrototypeOf(LazyIterator.prototype, builtIn);
   }

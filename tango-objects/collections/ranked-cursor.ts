@@ -104,7 +104,7 @@ export abstract class RankedCursor<K, V> implements Cursor<K, V> {
 
   /** Skips `count` entries, not counting the entries that are due. Stops at the end of the range. */
   skipLive(count: number, now: number): void {
-    for (let rest = count; rest > 0 && this.advance(now); ) rest = this.skip(rest - 1, now);
+    for (let rest = count; rest > 0 && this.advance(now);) rest = this.skip(rest - 1, now);
   }
 
   /** Implements RangeIterator.seek(). `bound` must have been normalized by normalizeKey(). */

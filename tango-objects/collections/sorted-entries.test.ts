@@ -1,5 +1,5 @@
 /** Tests the order of keys, and SortedEntries with keys of every type. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeKey } from '../../runtime/objects/values/object-key.ts';
@@ -35,9 +35,9 @@ const { key: keys } = fc.letrec((tie) => ({
   key: fc.oneof({ maxDepth: 2 }, leaf, fc.array(tie('key'), { maxLength: 3 })),
 }));
 
-sorted('keys are totally ordered, and are equal exactly if their encodings are equal', () => {
+sorted('keys are totally ordered, and are equal exactly if their encodings are equal', async () => {
   const triple = fc.tuple(keys, keys, keys).map((three) => three.map(normalizeKey));
-  fc.assert(
+  await fc.assert(
     fc.property(triple, ([a, b, c]) => {
       const order = Math.sign(compareKeys(a, b));
       assert.is(order + Math.sign(compareKeys(b, a)), 0, 'either way round');
@@ -137,8 +137,8 @@ sorted('a key shares nothing with the caller', () => {
   assert.ok(Object.is(normalizeKey(-0), 0));
 });
 
-sorted('sets, finds and deletes keys of every type', () => {
-  fc.assert(
+sorted('sets, finds and deletes keys of every type', async () => {
+  await fc.assert(
     fc.property(fc.array(keys, { maxLength: 80 }), (some) => {
       const entries = new SortedEntries<unknown, number>();
       const plain = new Map<string, unknown>();

@@ -88,7 +88,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V>, RankedEntrie
 
   /** Returns the number of keys before `key`, or undefined if `key` is absent. */
   rank(key: K): number | undefined {
-    for (let node = this.#root, before = 0; ; ) {
+    for (let node = this.#root, before = 0; ;) {
       const row = this.#rowOf(node, key);
       if (node.isLeaf) return row < 0 ? undefined : before + row;
       before += node.countBefore(row);
@@ -158,7 +158,7 @@ export class SortedEntries<K, V> implements VersionedEntries<K, V>, RankedEntrie
    */
   #rowOf({ keys, isLeaf }: SortedNode<K>, key: K): number {
     let low = isLeaf ? 0 : 1;
-    for (let high = keys.length; low < high; ) {
+    for (let high = keys.length; low < high;) {
       const middle = (low + high) >> 1;
       const order = this.#compare(keys[middle], key);
       if (order === 0) return middle;

@@ -143,7 +143,7 @@ export class SortedNode<K> {
   /** Counts the leading entries whose keys pass `test`. Once a key fails, all later keys must fail too. */
   countWhile(test: (key: K) => boolean): number {
     let low = this.isLeaf ? 0 : 1;
-    for (let high = this.keys.length; low < high; ) {
+    for (let high = this.keys.length; low < high;) {
       const middle = (low + high) >> 1;
       if (test(this.keys[middle])) low = middle + 1;
       else high = middle;

@@ -1,5 +1,5 @@
 /** Tests formatting and parsing single export lines. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LineError } from './class-lines.ts';
@@ -36,9 +36,9 @@ jsonLines('accepts decimals whose digits match a double', () => {
   }
 });
 
-jsonLines('every double survives a round trip', () => {
+jsonLines('every double survives a round trip', async () => {
   const isSame = (n: number): boolean => Object.is(parseLine(formatLine({ n })).n, n);
-  fc.assert(fc.property(fc.double(), isSame), { seed: 1, numRuns: 2000 });
+  await fc.assert(fc.property(fc.double(), isSame), { seed: 1, numRuns: 2000 });
 });
 
 jsonLines('accepts long strings, and strings that look like JSON', () => {

@@ -95,7 +95,7 @@ export class LockQueues {
 
   /** Yields the holders of a lock whose tokens are greater than `above`, newest first. */
   *holders(lock: string, above = 0): Iterable<Holder> {
-    for (let key = this.#queues.get(lock)?.newest; key !== undefined; ) {
+    for (let key = this.#queues.get(lock)?.newest; key !== undefined;) {
       const { request, token, before } = this.#nodes.get(key) as QueueNode;
       if (token === undefined || token <= above) return;
       yield { ...request, token };
@@ -229,7 +229,7 @@ export class LockQueues {
   end(session: SessionId, locks: readonly string[]): void {
     for (const lock of locks) {
       const own: Request[] = [];
-      for (let key = this.#queues.get(lock)?.first; key !== undefined; ) {
+      for (let key = this.#queues.get(lock)?.first; key !== undefined;) {
         const { request, next } = this.#nodes.get(key) as QueueNode;
         if (request.session === session) own.push(request);
         key = next;

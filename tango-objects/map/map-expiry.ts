@@ -269,7 +269,7 @@ export class ExpiryScan<K> {
 
   /** Skips `count` entries, not counting the entries that are due. */
   skipLive(cursor: QueryCursor<K, unknown>, count: number): void {
-    for (let rest = count; rest > 0 && this.advance(cursor); ) {
+    for (let rest = count; rest > 0 && this.advance(cursor);) {
       rest = cursor.skip(rest - 1, this.#now, (key, deadline) => this.skipIfDue(key, deadline));
     }
   }
@@ -301,6 +301,6 @@ export class FilteredScan<K> extends ExpiryScan<K> {
   }
 
   override skipLive(cursor: Cursor<K, unknown>, count: number): void {
-    for (let rest = count; rest > 0 && this.advance(cursor); ) rest--;
+    for (let rest = count; rest > 0 && this.advance(cursor);) rest--;
   }
 }

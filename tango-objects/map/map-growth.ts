@@ -112,7 +112,7 @@ export function mapGrowth<K>(
  * corrects it when it finds nothing, so this loops until the value is exact.
  */
 export function nextDeadline<K>(entries: VersionedEntries<K, StoredValue>): number {
-  for (let deadline = entries.earliest; ; ) {
+  for (let deadline = entries.earliest; ;) {
     if (deadline === NEVER || entries.due(deadline, 1).length > 0) return deadline;
     const corrected = entries.earliest;
     if (corrected === deadline) return deadline;

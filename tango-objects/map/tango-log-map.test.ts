@@ -89,7 +89,7 @@ inLongRun(cases)('uses heap for the keys but not for the values', async () => {
   const tango = await logs.open({ logBytes: 128 * MIB, link: 'direct' });
   const map = await tango.map<number, string>('m', { values: 'log' });
   const before = heapBytes();
-  for (let key = 0; key < KEYS; ) {
+  for (let key = 0; key < KEYS;) {
     const batch: Promise<void>[] = [];
     for (const end = key + 1000; key < end; key++) batch.push(map.set(key, VALUE + key));
     await Promise.all(batch);

@@ -3,8 +3,11 @@
  * whereas a pool sends these values inside its own messages.
  */
 import { types } from 'node:util';
-import workerThreads, { type TransferListItem } from 'node:worker_threads';
+import { isMarkedAsUntransferable, type WorkerOptions } from 'node:worker_threads';
 import { requirePackage } from '../../actors/start-thread.ts';
+
+/** Not imported by its name, which differs between the versions of `@types/node`. */
+export type TransferListItem = NonNullable<WorkerOptions['transferList']>[number];
 
 export interface Moved {
   readonly value: unknown;
@@ -40,10 +43,7 @@ export function wrapMoved({ value, transfer }: Moved): unknown {
   } as never);
 }
 
-/** Shared memory is shared, and the pool of small Buffers is copied. Node 20 does the latter by itself. */
+/** Shared memory is shared, and the pool of small Buffers is copied. */
 function needsTransfer(item: unknown): boolean {
-  const { isMarkedAsUntransferable } = workerThreads as {
-    isMarkedAsUntransferable?(item: unknown): boolean;
-  };
-  return !types.isSharedArrayBuffer(item) && !isMarkedAsUntransferable?.(item);
+  return !types.isSharedArrayBuffer(item) && !isMarkedAsUntransferable(item as object);
 }

@@ -2,16 +2,11 @@
 import { availableParallelism } from 'node:os';
 import { isAbsolute } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import {
-  type ResourceLimits,
-  SHARE_ENV,
-  type TransferListItem,
-  Worker,
-  type WorkerOptions,
-} from 'node:worker_threads';
+import { type ResourceLimits, SHARE_ENV, Worker, type WorkerOptions } from 'node:worker_threads';
 import { checkInteger, checkKeys, invalid } from '../../common/arguments.ts';
 import { throwIfBun } from '../../common/other-runtimes.ts';
 import { TangoError } from '../../common/tango-error.ts';
+import type { TransferListItem } from './moved-values.ts';
 
 /** docs/reference/api/pools.md states these limits and defaults. */
 export const POOL_THREADS_MAX = 1024;
@@ -25,8 +20,7 @@ export const CLOSE_MS_MAX = 3_600_000;
 export interface PoolOptions {
   /**
    * The module that exports the tasks, as a URL such as `new URL('./tasks.js', import.meta.url)` or an
-   * absolute path. A task is a function of `(tango, input)`. The module must not use top-level `await`,
-   * because Node 20 crashes if a thread is terminated while it loads such a module.
+   * absolute path. A task is a function of `(tango, input)`.
    */
   readonly module: URL | string;
   /**

@@ -1,5 +1,5 @@
 /** The threads of a pool. piscina starts and terminates them, and each runs one task at a time. */
-import type { TransferListItem } from 'node:worker_threads';
+
 import type { Piscina } from 'piscina';
 import { Conditions } from '../../actors/conditions.ts';
 import { commonJsEntry, requirePackage } from '../../actors/start-thread.ts';
@@ -9,6 +9,7 @@ import { stackOf, TangoError, withUnknownOutcome } from '../../common/tango-erro
 import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { inRootContext, queueMicrotask } from '../../shared-memory/real-time.ts';
+import type { TransferListItem } from './moved-values.ts';
 import type { CheckedPool } from './pool-options.ts';
 import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
 
@@ -126,7 +127,8 @@ export class PoolThreads {
     const unsubscribe = whenAborted(signal, onAbort);
     this.#tasks.set(stop, placement);
     try {
-      const options = { transferList: [...transferList], signal: stop.signal };
+      // piscina takes an array, but infers its type from the wrong overload of postMessage().
+      const options = { transferList: [...transferList] as never, signal: stop.signal };
       const task = { ...call, [this.#placementSymbol]: placement };
       const outcome = (await inRootContext(() => this.#piscina.run(task, options))) as TaskOutcome;
       if (!signal?.aborted) return outcome;

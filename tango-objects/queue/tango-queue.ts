@@ -38,9 +38,7 @@ const CLEAR = 2;
 const OPERATIONS = new OperationTable('queue', { [PUSH]: ANY_LENGTH, [SHIFT]: 1, [CLEAR]: 1 });
 
 type Operation<T> =
-  | readonly [typeof PUSH, ...values: T[]]
-  | readonly [typeof SHIFT]
-  | readonly [typeof CLEAR];
+  readonly [typeof PUSH, ...values: T[]] | readonly [typeof SHIFT] | readonly [typeof CLEAR];
 
 /** The conflict keys for the front and the back of the queue. */
 const HEAD = 'head';

@@ -93,7 +93,7 @@ rebases('a later rebase keeps recording when an earlier rebase switches the view
 rebases('a slow index does not keep a view from switching to new tables', async () => {
   const tango = await logs.open();
   const slow = (value: number): number => {
-    for (const endMs = performance.now() + 0.2; performance.now() < endMs; );
+    for (const endMs = performance.now() + 0.2; performance.now() < endMs;);
     return value;
   };
   const map = await tango.map<number, number>('map', { indexes: { slow } });

@@ -105,7 +105,7 @@ test('changes pay for the parts of a failed checkpoint before it is repeated', a
   const { compaction, run } = viewsOf(tango);
   const appended = (): number => tango.stats().thread.appendedBytes;
   const append = async (bytes: number): Promise<void> => {
-    for (const end = appended() + bytes; appended() < end; ) await tango.log.append(ENTRY);
+    for (const end = appended() + bytes; appended() < end;) await tango.log.append(ENTRY);
   };
   await tango.drop('other');
   await append(2 * MIB);

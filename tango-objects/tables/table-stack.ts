@@ -232,7 +232,7 @@ export class TableStack extends ViewTable {
 
 function countBelow(list: Uint32Array, number: number): number {
   let low = 0;
-  for (let high = list.length; low < high; ) {
+  for (let high = list.length; low < high;) {
     const at = (low + high) >>> 1;
     if (list[at] < number) low = at + 1;
     else high = at;
@@ -243,7 +243,7 @@ function countBelow(list: Uint32Array, number: number): number {
 /** Counts the elements below which at most `absent` numbers are not in the list. */
 function countAbsentUpTo(list: Uint32Array, absent: number): number {
   let low = 0;
-  for (let high = list.length; low < high; ) {
+  for (let high = list.length; low < high;) {
     const at = (low + high) >>> 1;
     if (list[at] - at <= absent) low = at + 1;
     else high = at;

@@ -41,9 +41,8 @@ if (cached !== undefined && cached.score !== COMPLETE && isMainThread) {
 function evaluateInSandbox(): Bundle {
   const instances = globalThis as unknown as Record<symbol, Bundle | undefined>;
   const key = Symbol.for(filename);
-  // Node 20.15 and 22.2 have no getBuiltinModule().
-  const load = mainGlobal.process.getBuiltinModule?.('node:module').createRequire(filename);
-  instances[key] ??= evaluate(load ?? require, filename);
+  const load = mainGlobal.process.getBuiltinModule('node:module').createRequire(filename);
+  instances[key] ??= evaluate(load, filename);
   return instances[key];
 }
 

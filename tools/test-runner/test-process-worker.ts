@@ -112,12 +112,12 @@ async function load(path: string): Promise<void> {
 }
 
 /**
- * Loads a module with require() if Node supports that for ES modules. For a hundred modules, it is a fifth
+ * Loads a module with require() if possible. For a hundred modules, it is a fifth
  * faster than import().
  */
 async function loadModule(path: string): Promise<void> {
   try {
-    if ('require_module' in process.features) return createRequire(import.meta.url)(path);
+    return createRequire(import.meta.url)(path);
   } catch (error) {
     // Fall back to import() if the module graph uses top-level await.
     if ((error as NodeJS.ErrnoException).code !== 'ERR_REQUIRE_ASYNC_MODULE') throw error;

@@ -29,20 +29,17 @@ checks('lists imports of every form, and none from strings or comments', () => {
   assert.equal(importsOf(text), ['./a.ts', './b.ts', './c.ts']);
 });
 
-checks('finds long lines, markers, vague words and top-level await', () => {
+checks('finds long lines, markers and vague words', () => {
   const files = {
     'actors/a.ts': `${'a'.repeat(110)}\n${'a'.repeat(111)}`,
     'actors/b.test.ts': "// TODO\nconst size = 'XXXL';\ntest.only('b', f);",
     'actors/c.md': `Not "no${'body'}".\nThose\nwho read.`,
-    'actors/d-worker.ts': '// Do not await.\nawait run();\nasync function f() {\n  await g();\n}',
-    'actors/e.ts': 'await run();',
   };
   assert.equal(found(checkText, files), [
     'actors/a.ts:2',
     'actors/b.test.ts:1',
     'actors/b.test.ts:3',
     'actors/c.md:2',
-    'actors/d-worker.ts:2',
   ]);
 });
 

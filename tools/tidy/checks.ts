@@ -34,14 +34,6 @@ const TEXT_RULES: readonly TextRule[] = [
     skipsComments: true,
   },
   {
-    // Terminating a thread just as such a module starts crashes the process (V8 11.3 in Node 20: `Check
-    // failed: (location_) != nullptr` in ExecuteAsyncModule). The test runner's workers are processes.
-    paths: /^(?!tools\/test-runner\/).*-worker\.ts$/,
-    pattern: /^(?!async |export async )(?=\S).*\bawait\b/gm,
-    problem: "A worker's entry point must not have a top-level await. Call an async function.",
-    skipsComments: true,
-  },
-  {
     paths:
       /^(?!.*(?:\.test\.|\/testing\/))(?:shared-memory|actors|runtime|tango-objects|adapters)\/.*\.ts$/,
     pattern: /\b(?:new|instanceof) Date\b|(?<!globalThis\.)\bDate\.\w|\.(?:getTime|toISOString)\(/g,

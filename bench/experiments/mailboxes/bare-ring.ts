@@ -30,7 +30,7 @@ function roundTrips(
   let sent = 0;
   while (sent < window && sent < count) send(ring, requestWords, sent++);
   sender.publish();
-  for (let answered = 0; answered < count; ) {
+  for (let answered = 0; answered < count;) {
     if (receiver.next() === NO_RECORD) {
       receiver.release();
       if (sender.unpublished) sender.publish();

@@ -23,12 +23,7 @@ const SPINS_PER_CLOCK_READ = 100_000;
  * each other. A bare ring is an echo that publishes in batches (see bare-ring.ts).
  */
 export type WorkerMode =
-  | 'mailbox sink'
-  | 'mailbox echo'
-  | 'bare ring'
-  | 'message sink'
-  | 'message echo'
-  | 'baton echo';
+  'mailbox sink' | 'mailbox echo' | 'bare ring' | 'message sink' | 'message echo' | 'baton echo';
 
 /** The sizes of a request and of its answer in words, including the length word. */
 export interface RingRecords {

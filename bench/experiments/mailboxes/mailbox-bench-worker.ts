@@ -50,7 +50,7 @@ function run(task: WorkerTask, port: MessagePort): void {
 
 function sinkRecords(receiver: MailboxReceiver, sender: MailboxSender): void {
   const { words } = receiver;
-  for (let received = 0; ; ) {
+  for (let received = 0; ;) {
     const index = receiver.next();
     if (index === NO_RECORD) {
       receiver.release();
@@ -81,7 +81,7 @@ function echoRecords(receiver: MailboxReceiver, sender: MailboxSender): void {
 function answerInBatches(receiver: MailboxReceiver, sender: MailboxSender, task: WorkerTask): void {
   const { words } = receiver;
   const { requestWords, answerWords } = task;
-  for (let unpublished = 0, sum = 0; ; ) {
+  for (let unpublished = 0, sum = 0; ;) {
     const index = receiver.next();
     if (index === NO_RECORD || unpublished === PUBLISH_EVERY) {
       if (sender.unpublished) sender.publish();

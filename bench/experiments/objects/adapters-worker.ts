@@ -54,7 +54,7 @@ async function browse(port: number, browser: number, requests: number): Promise<
   const head = `GET / HTTP/1.1\r\nhost: localhost\r\nx-forwarded-for: 10.0.${threadId % 256}.${browser}`;
   for (let i = 0, cookie = ''; i < requests; i++) {
     socket.write(`${head}\r\ncookie: ${cookie}\r\n\r\n`);
-    for (let answer = ''; !answer.endsWith('!'); ) {
+    for (let answer = ''; !answer.endsWith('!');) {
       answer += (await once(socket, 'data'))[0];
       if (!answer.startsWith('HTTP/1.1 200')) throw new Error(`a request failed: ${answer}`);
       cookie ||= /Set-Cookie: ([^;]*)/.exec(answer)?.[1] ?? '';

@@ -186,7 +186,7 @@ class PauseMeter {
   }
 
   async #repeat(operation: () => Promise<unknown>): Promise<void> {
-    for (let last = performance.now(); !this.#isOver; ) {
+    for (let last = performance.now(); !this.#isOver;) {
       try {
         await operation();
       } catch {

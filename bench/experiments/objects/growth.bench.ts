@@ -79,13 +79,7 @@ interface GrowthCase {
 }
 
 type Dimension =
-  | 'objects'
-  | 'checkpoints'
-  | 'entries'
-  | 'keys'
-  | 'updates'
-  | 'transactions'
-  | 'entryKib';
+  'objects' | 'checkpoints' | 'entries' | 'keys' | 'updates' | 'transactions' | 'entryKib';
 
 /** Very fast operations are repeated this many times per round, and their times are averaged. */
 const CALLS_PER_ROUND = 20;

@@ -113,7 +113,7 @@ async function runTask(): Promise<Results | undefined> {
 async function load(): Promise<Results> {
   let [startNs, creatingMs] = [cpuNs(), 0];
   const store = await openPackages(options);
-  for (const source = batches(); ; ) {
+  for (const source = batches(); ;) {
     const startMs = performance.now();
     const { value: batch } = source.next();
     creatingMs += performance.now() - startMs;

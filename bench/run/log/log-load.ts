@@ -152,7 +152,7 @@ export class LogLoad extends Load<LogWorkload, CounterName> {
       let played = 0;
       for (const player of this.#players) {
         await player.sync();
-        for (let batch = 1; this.isLoading && batch > 0; ) {
+        for (let batch = 1; this.isLoading && batch > 0;) {
           batch = await player.playSome(PLAY_BATCH);
           played += batch;
           await setImmediate();

@@ -47,7 +47,7 @@ export async function client({
 function beforeWork(call: () => unknown, workUs: number): () => Promise<void> {
   return () => {
     call();
-    for (const endMs = performance.now() + workUs / 1000; performance.now() < endMs; );
+    for (const endMs = performance.now() + workUs / 1000; performance.now() < endMs;);
     return setImmediate();
   };
 }

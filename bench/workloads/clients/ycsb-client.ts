@@ -67,6 +67,7 @@ export class YcsbClient implements Disposable {
     this.#choose = chooserOf(plan, this.#acknowledged, this.#random);
     this.#values = new RecordValues(plan, this.#random);
     this.#keys = Array.from({ length: records }, (_, number) => keyOf(number));
+    // biome-ignore lint/complexity/useMathMinMax: the keys are strings.
     this.#lastKey = this.#keys.reduce((last, key) => (key > last ? key : last));
     this.#versions = new Uint32Array(records * fieldcount);
   }

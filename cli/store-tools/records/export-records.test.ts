@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { amount, onlyIf, seedsOf, someOf } from '../../../shared-memory/testing/amounts.ts';
@@ -254,13 +254,13 @@ test('import reads generated records back', async () => {
   for (const seed of seedsOf(amount('SEEDS', { short: 2, long: 40 }))) {
     const [keyType, key] = Object.entries<fc.Arbitrary<unknown>>(keys)[seed % 4];
     const flags = `key=${keyType} ${types}`.replace(/\S+/g, '--type $&');
-    const check = (name: string, own: fc.Arbitrary<string>, isSparse: boolean, more = '') => {
+    const check = async (name: string, own: fc.Arbitrary<string>, isSparse: boolean, more = '') => {
       const model = { ...withTypes, key: own, ' a,"b ': own };
       const record = fc.record(model, {
         noNullPrototype: true,
         ...(isSparse && { requiredKeys: [] }),
       });
-      const entries = fc.sample(fc.tuple(key, record), { seed, numRuns: 200 });
+      const entries = await fc.sample(fc.tuple(key, record), { seed, numRuns: 200 });
       const unique = new Map(entries.map((entry) => [JSON.stringify(entry[0]), entry]));
       const context = `${name}; to repeat: SEED=${seed} node ${import.meta.filename}`;
       return assertRoundTrip([...unique.values()], name, flags + more, context);
@@ -290,7 +290,7 @@ test('import reads generated field names and keys back, also if there are none',
   };
   const maps = fc.uniqueArray(text, { maxLength: 3 }).chain(entriesOf);
   for (const seed of seedsOf(amount('SEEDS', { short: 1, long: 40 }))) {
-    const sample = [[], ...fc.sample(maps, { seed, numRuns: 16 })];
+    const sample = [[], ...(await fc.sample(maps, { seed, numRuns: 16 }))];
     const repeat = `to repeat: SEED=${seed} node ${import.meta.filename}`;
     await assertReadBack(sample, ['a.csv', 'a.jsonl'], repeat);
   }
@@ -358,7 +358,7 @@ test('a damaged store is exported only as far as it is known to be complete', as
   await createStore(Array.from({ length: 3000 }, (_, i) => [i, { text: `${i}!`.padEnd(2000) }]));
   const [{ text }, log] = [await exportAs('intact.jsonl'), join(store, 'log')];
   const bytes = readFileSync(log);
-  for (let at = 0; (at = bytes.indexOf('2500!  ', at + 1)) > 0; ) bytes.fill(0, at, at + 100);
+  for (let at = 0; (at = bytes.indexOf('2500!  ', at + 1)) > 0;) bytes.fill(0, at, at + 100);
   writeFileSync(log, bytes);
   for (const format of ['csv', 'jsonl']) {
     const flags = ['--map', 'm', '--format', format];

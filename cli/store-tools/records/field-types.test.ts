@@ -1,6 +1,6 @@
 /** Tests the spellings of dates, numbers and missing values. */
 import { deepStrictEqual, throws } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import { checkRandom } from '../../../tango-objects/testing/support/any-store.ts';
 import {

@@ -61,7 +61,6 @@ export async function* decodeText(
     throw atLine(line + countLineBreaks(valid), inputError(`${text}; ${remedy}`));
   };
   for await (const bytes of all) {
-    // Always use `stream`: without it, Node 20 decodes Windows-1252 as Latin-1, which has no euro sign.
     const decoded = decode(bytes, true);
     follower.decode(bytes, { stream: true });
     heldBack = decoded.endsWith('\r') ? '\r' : '';

@@ -1,7 +1,7 @@
 /** Tests the readers of CSV and JSON without a store. */
 import { deepStrictEqual } from 'node:assert';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { errorOf } from '../../../shared-memory/testing/fixtures.ts';

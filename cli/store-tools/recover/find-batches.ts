@@ -89,7 +89,7 @@ class SegmentSearch {
     const count = this.#file.read(bytes, start);
     bytes.fill(0, count);
     this.#reader.fileOffset = this.#start = start;
-    for (let at = 0, expected = 0; at + BATCH_HEADER_BYTES <= count; ) {
+    for (let at = 0, expected = 0; at + BATCH_HEADER_BYTES <= count;) {
       let header = this.#headerAt(at);
       let corrected: number | undefined;
       if (header === undefined && at === expected && this.#correctsBits) {

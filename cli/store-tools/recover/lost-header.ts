@@ -159,7 +159,7 @@ function largestPayload(
 ): number | undefined {
   const words = new Int32Array(records.buffer);
   let [largest, lowest] = [0, first];
-  for (let at = 0; at < records.length; ) {
+  for (let at = 0; at < records.length;) {
     if (words[at / WORD_BYTES + 1] < 0) {
       at += LONG_BYTES;
       continue;

@@ -79,7 +79,7 @@ function slicesAfterGap(run: Uint8Array, bytesAfter: number, mustFillRun: boolea
 /** Returns the consecutive valid slices from offset `at`, each with its length. */
 function slicesFrom(run: Uint8Array, start: number, mustBeLists = false): Uint8Array[] {
   const slices: Uint8Array[] = [];
-  for (let at = start; at + LENGTH_BYTES < run.length; ) {
+  for (let at = start; at + LENGTH_BYTES < run.length;) {
     const length = lengthAt(run, at);
     const end = at + LENGTH_BYTES + length;
     if (length === 0 || end > run.length) break;

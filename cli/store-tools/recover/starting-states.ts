@@ -80,7 +80,7 @@ export function startingStates(
   });
   // A lost transaction may have changed two objects. If one of them is rebuilt without it, the other must not
   // start from a checkpoint that includes it.
-  for (let isSettled = false; !isSettled; ) {
+  for (let isSettled = false; !isSettled;) {
     isSettled = true;
     const all = chosen.map(({ object, start }) => lossesOf(object, start.covered));
     const missed = merged(all.filter((losses) => !lacksHistory(remains, losses)).flat());

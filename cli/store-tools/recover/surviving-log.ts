@@ -216,7 +216,7 @@ function unverifiedEntries(
   const words = new Uint32Array(bytes.buffer, bytes.byteOffset, bytes.length / WORD_BYTES);
   const positionAt = (at: number): number =>
     words[at / WORD_BYTES] + 2 ** 32 * words[at / WORD_BYTES + 1];
-  for (let at = 0, lowest = positions.start; at < bytes.length; ) {
+  for (let at = 0, lowest = positions.start; at < bytes.length;) {
     const position = positionAt(at);
     const isInRange = position >= lowest && position < positions.end;
     const entry = isInRange ? StoredEntry.at(bytes, at, backpointers) : undefined;

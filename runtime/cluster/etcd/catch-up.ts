@@ -103,7 +103,7 @@ export async function readContents(client: EtcdClient, seenBatches?: number): Pr
   if (found.base === undefined || found.batches === seenBatches)
     return { ...found, stored: undefined };
   const listed = [...first.kvs];
-  for (let { more } = first; more; ) {
+  for (let { more } = first; more;) {
     const range = { ...page.range, key: `${listed[listed.length - 1].key}\0` };
     const response = await client.call(RANGE_KEYS, range, { keepsAlive: false });
     listed.push(...response.kvs);

@@ -1,5 +1,5 @@
 /** A fake etcd member whose replies the test supplies. */
-import http2 from 'node:http2';
+import http2, { type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import type { Method } from '../etcd/etcd-messages.ts';
 import { encode, type Fields, type MessageGiven } from '../etcd/protobuf.ts';
@@ -37,7 +37,7 @@ export class FakeMember {
     const paths: string[] = [];
     // With the default of 10 MB, Node resets streams when many large messages are in flight.
     const server = http2.createServer({ maxSessionMemory: 1000 });
-    server.on('stream', (stream, { ':path': path = '', token }) => {
+    server.on('stream', (stream: ServerHttp2Stream, { ':path': path = '', token }) => {
       paths.push(path);
       const { status = 0, text = '', message } = reply(path, token as string | undefined);
       const trailers = { 'grpc-status': `${status}`, 'grpc-message': text };

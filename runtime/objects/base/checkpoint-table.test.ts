@@ -1,6 +1,6 @@
 /** Compares CheckpointTable with a linear scan of the checkpoint records. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../../shared-memory/testing/amounts.ts';
@@ -51,8 +51,8 @@ const anyWritten = fc.record({
   aborted: fc.array(fc.nat(SPAN), { maxLength: 5 }),
 });
 
-table('agrees with a linear scan, in whatever order the records were added', () => {
-  fc.assert(
+table('agrees with a linear scan, in whatever order the records were added', async () => {
+  await fc.assert(
     fc.property(fc.array(anyWritten, { maxLength: 12 }), fc.func(fc.nat()), (written, order) => {
       const records = recordsOf(written);
       const learnt = new CheckpointTable();
@@ -81,8 +81,8 @@ table('agrees with a linear scan, in whatever order the records were added', () 
   );
 });
 
-table('drops trimmed records, but keeps the limits that apply to the remaining log', () => {
-  fc.assert(
+table('drops trimmed records, but keeps the limits that apply to the remaining log', async () => {
+  await fc.assert(
     fc.property(
       fc.array(anyWritten, { minLength: 1, maxLength: 12 }),
       fc.nat(),
@@ -106,8 +106,8 @@ table('drops trimmed records, but keeps the limits that apply to the remaining l
   );
 });
 
-table('a thread that starts after a trim knows the limits that applied before it', () => {
-  fc.assert(
+table('a thread that starts after a trim knows the limits that applied before it', async () => {
+  await fc.assert(
     fc.property(
       fc.array(anyWritten, { minLength: 1, maxLength: 12 }),
       fc.nat(),

@@ -1,5 +1,5 @@
 /** Makes `console.log` and `util.inspect` show the contents of an object instead of its internal fields. */
-import { type InspectOptionsStylized, inspect } from 'node:util';
+import { type InspectOptions, inspect } from 'node:util';
 
 /** The contents of an object, as an ordinary value. */
 export interface Preview {
@@ -23,7 +23,7 @@ export function defineInspection<O extends { readonly name: string }>(
   prototype: O,
   previewOf: PreviewOf<O>,
 ): void {
-  function value(this: O, depth: number | null, options: InspectOptionsStylized): string {
+  function value(this: O, depth: number | null, options: InspectOptions): string {
     const title = `${this.constructor.name} ${inspect(this.name)}`;
     if ((depth !== null && depth < 0) || inProgress.has(this)) return `[${title}]`;
     inProgress.add(this);
@@ -47,7 +47,7 @@ export function firstOf<T>(elements: Iterable<T>, count: number): T[] {
   return first;
 }
 
-function format({ value, size }: Preview, options: InspectOptionsStylized): string {
+function format({ value, size }: Preview, options: InspectOptions): string {
   const text = inspect(value, options);
   if (size === undefined) return text;
   const elements = text.replace(/^(Map|Set)\(\d+\) /, '');

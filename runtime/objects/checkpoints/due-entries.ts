@@ -23,7 +23,7 @@ const ABORTS_MAX = 8;
 export function* expireDue(client: LogClient, playback: Playback, now: number): Procedure<boolean> {
   let wasDue = false;
   for (const [object, player] of [...playback.players]) {
-    for (let aborts = 0; aborts < ABORTS_MAX && (player.nextDeadline?.() ?? Infinity) <= now; ) {
+    for (let aborts = 0; aborts < ABORTS_MAX && (player.nextDeadline?.() ?? Infinity) <= now;) {
       const [updates, count] = [
         player.dueUpdates?.(now, KEYS_PER_COMMIT) ?? [],
         player.count?.() ?? 0,

@@ -257,7 +257,7 @@ class ChangeSource implements FeedSource<Change>, StreamSet {
       await this.#learnNames(Math.max(entries.position, this.#filter?.createdAt ?? 0));
       this.#filter?.matchCurrent(entries.position);
     }
-    for (let skippedTo: Position = -1; ; ) {
+    for (let skippedTo: Position = -1; ;) {
       try {
         return await run(entries.next(readLimit));
       } catch (error) {

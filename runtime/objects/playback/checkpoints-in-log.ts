@@ -206,7 +206,7 @@ export function lowestReferenceIn(states: Iterable<Pick<Section, 'lowest'>>): Po
 
 /** Returns each object's section in the newest checkpoint, which gives the size and location of its state. */
 export function* lastSections(client: LogClient, loader: EntryLoader): Procedure<Sections> {
-  for (let before: Position = -1; ; ) {
+  for (let before: Position = -1; ;) {
     const newest = yield* newestCheckpoint(client, loader);
     if (newest === undefined) return new Map();
     try {

@@ -81,7 +81,7 @@ export class EntryLoader {
       this.#tails.loadLimits();
       // Read the trim mark AFTER the replicas. Positions below it are gone even if a unit has them.
       const trimmed = sequencer.trimMark();
-      for (let position = from; position < limit && records < RECORDS_PER_LOAD; ) {
+      for (let position = from; position < limit && records < RECORDS_PER_LOAD;) {
         const replica = position < trimmed ? undefined : this.#tails.find(position);
         const batch =
           replica === undefined

@@ -12,7 +12,7 @@ export function* rechunk(pieces: Iterable<Uint8Array>, full: Uint8Array): Iterab
   let filled = 0;
   for (const piece of pieces) {
     if (piece.length === 0) yield piece;
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const next = piece.subarray(at, at + full.length - filled);
       full.set(next, filled);
       filled += next.length;

@@ -1,6 +1,6 @@
 /** Tests the encoding of keys and records, and the conflict check of read sets. */
 import { inspect, isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { codeOfSync } from '../../../shared-memory/testing/fixtures.ts';
@@ -38,9 +38,9 @@ records('reports the parts of a large record whose total size is wrong', () => {
   }
 });
 
-records('keys are equal as in a Map, and round-trip', () => {
+records('keys are equal as in a Map, and round-trip', async () => {
   const key = fc.oneof(fc.string({ unit: 'binary' }), fc.double(), fc.integer(), fc.bigInt());
-  fc.assert(
+  await fc.assert(
     fc.property(key, key, (one, other) => {
       const isEqual = new Set([one]).has(other);
       assert.is(encodeKey(one) === encodeKey(other), isEqual);
@@ -133,8 +133,8 @@ function plain(record: BatchRecord): unknown {
   return { ...record, index: Uint8Array.from(record.index) };
 }
 
-records('an entry round-trips, and has the size that recordBytes() predicts', () => {
-  fc.assert(
+records('an entry round-trips, and has the size that recordBytes() predicts', async () => {
+  await fc.assert(
     fc.property(anyBatch, (batch) => {
       const bytes = encoded(batch);
       const inside = batch.records.reduce((sum, one) => sum + recordBytes(one), 0);
@@ -147,35 +147,38 @@ records('an entry round-trips, and has the size that recordBytes() predicts', ()
   );
 });
 
-records('records read in place do not refer to the log, and are copied only if necessary', () => {
-  const operation = [0, 'key', 1.5];
-  const flat = updateOf(7, ['k'], operation, () => 1);
-  const contentOf = (record: BatchRecord): unknown => {
-    if (record.kind === RecordKind.COMMIT) return record.updates.map(contentOf);
-    if (record.kind !== RecordKind.UPDATE) return plain(record);
-    const { keys, bytes, start, end } = record;
-    const value = record.operation ?? decodeFlat(Buffer.from(bytes), start, end);
-    return [keys, recordBytes(record), value ?? plain(record)];
-  };
-  const anyRecords = fc.array(fc.oneof(fc.constant(flat), anyRecord), { maxLength: 5 });
-  fc.assert(
-    fc.property(anyRecords, (all) => {
-      const payload = encoded({ writer: 1, number: 2, records: all });
-      const placed = (start: number) => {
-        const bytes = Buffer.alloc(start + payload.length);
-        bytes.set(payload, start);
-        return { bytes, fields: new DataView(bytes.buffer), start, end: bytes.length };
-      };
-      const inLog = placed(64);
-      let copies = 0;
-      const back = readBatch(new RecordReader(inLog, 3, () => placed(8 * ++copies)));
-      inLog.bytes.fill(0xff);
-      assert.ok(isDeepStrictEqual(back.records.map(contentOf), all.map(contentOf)));
-      assert.is(back.bytes, payload.length);
-      assert.ok(copies <= (all.every((one) => one === flat) ? 0 : 1));
-    }),
-  );
-});
+records(
+  'records read in place do not refer to the log, and are copied only if necessary',
+  async () => {
+    const operation = [0, 'key', 1.5];
+    const flat = updateOf(7, ['k'], operation, () => 1);
+    const contentOf = (record: BatchRecord): unknown => {
+      if (record.kind === RecordKind.COMMIT) return record.updates.map(contentOf);
+      if (record.kind !== RecordKind.UPDATE) return plain(record);
+      const { keys, bytes, start, end } = record;
+      const value = record.operation ?? decodeFlat(Buffer.from(bytes), start, end);
+      return [keys, recordBytes(record), value ?? plain(record)];
+    };
+    const anyRecords = fc.array(fc.oneof(fc.constant(flat), anyRecord), { maxLength: 5 });
+    await fc.assert(
+      fc.property(anyRecords, (all) => {
+        const payload = encoded({ writer: 1, number: 2, records: all });
+        const placed = (start: number) => {
+          const bytes = Buffer.alloc(start + payload.length);
+          bytes.set(payload, start);
+          return { bytes, fields: new DataView(bytes.buffer), start, end: bytes.length };
+        };
+        const inLog = placed(64);
+        let copies = 0;
+        const back = readBatch(new RecordReader(inLog, 3, () => placed(8 * ++copies)));
+        inLog.bytes.fill(0xff);
+        assert.ok(isDeepStrictEqual(back.records.map(contentOf), all.map(contentOf)));
+        assert.is(back.bytes, payload.length);
+        assert.ok(copies <= (all.every((one) => one === flat) ? 0 : 1));
+      }),
+    );
+  },
+);
 
 /** Batches that include records longer than the distance between two index points. */
 const anyLongBatch = fc
@@ -194,9 +197,9 @@ const anyLongBatch = fc
     });
   });
 
-records('reading one change loads only the bytes between two index points', () => {
+records('reading one change loads only the bytes between two index points', async () => {
   let stretches = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(anyLongBatch, (all) => {
       const payload = encoded({ writer: 1, number: 2, records: all });
       const offsets = indexEntry(payload, 3);
@@ -274,8 +277,8 @@ records('the cache of recent entries is bounded by size, and retains one long en
   assert.equal([recent.get(867)?.bytes, recent.get(868)?.bytes], [undefined, 1024]);
 });
 
-records('a damaged entry is rejected, whatever it contains', () => {
-  fc.assert(
+records('a damaged entry is rejected, whatever it contains', async () => {
+  await fc.assert(
     fc.property(anyBatch, fc.nat(), fc.nat(255), fc.boolean(), (batch, at, byte, isCut) => {
       const bytes = encoded(batch);
       const place = at % bytes.length;

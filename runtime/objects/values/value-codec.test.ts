@@ -2,7 +2,7 @@
 import { parse } from 'node:querystring';
 import { inspect, isDeepStrictEqual, parseArgs } from 'node:util';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
@@ -405,8 +405,8 @@ const anyValue = fc.letrec((tie) => ({
   ),
 })).value;
 
-codec('any value round-trips, and its bytes do not depend on earlier calls', () => {
-  fc.assert(
+codec('any value round-trips, and its bytes do not depend on earlier calls', async () => {
+  await fc.assert(
     fc.property(anyValue, anyValue, (value, other) => {
       const bytes = Uint8Array.from(encodeValue(value, 'it'));
       const back = decodeValue(bytes);
@@ -422,9 +422,9 @@ codec('any value round-trips, and its bytes do not depend on earlier calls', () 
   );
 });
 
-codec('damaged bytes are rejected, and do not affect later calls', () => {
+codec('damaged bytes are rejected, and do not affect later calls', async () => {
   const good = Uint8Array.from(encodeValue([{ a: 1 }, { a: 2 }], 'it'));
-  fc.assert(
+  await fc.assert(
     fc.property(anyValue, fc.nat(), fc.nat(255), fc.boolean(), (value, at, byte, isCut) => {
       const bytes = Uint8Array.from(encodeValue(value, 'it'));
       const place = at % bytes.length;

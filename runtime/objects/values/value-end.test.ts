@@ -1,5 +1,5 @@
 /** Compares endOfValue() with the lengths of random encoded values. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { SEED } from '../../../shared-memory/testing/amounts.ts';
@@ -14,7 +14,7 @@ const anything = fc.anything({
   withSet: true,
   withTypedArray: true,
   withSparseArray: true,
-  withUnicodeString: true,
+  stringUnit: 'binary',
 });
 
 function checkEnd(value: unknown): void {
@@ -24,8 +24,8 @@ function checkEnd(value: unknown): void {
   assert.is(endOfValue(padded, 1, bytes.length, true), -1);
 }
 
-test('finds the end of every kind of value, and rejects a truncated one', () => {
-  fc.assert(fc.property(anything, checkEnd), { seed: SEED });
+test('finds the end of every kind of value, and rejects a truncated one', async () => {
+  await fc.assert(fc.property(anything, checkEnd), { seed: SEED });
   const long = ['\ud800', 'é'.repeat(200), /a/g, -(2n ** 99n), Array(200).fill(1)];
   for (const value of [long, [{ a: 1 }, { b: [] }, { a: 2 }]]) checkEnd(value);
 });

@@ -254,7 +254,7 @@ disk("gives a new file the owner and mode of the folder's store", () => {
   }
 });
 
-disk('recognizes a quota by its number, for which Node 20 has no code', () => {
+disk('recognizes a quota by its number, for which Node has no code', () => {
   const errno = -constants.errno.EDQUOT;
   assert.ok(isFull(Object.assign(systemError('UNKNOWN'), { errno })));
   assert.not(isFull(Object.assign(systemError('EIO'), { errno: -constants.errno.EIO })));

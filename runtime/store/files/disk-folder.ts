@@ -88,7 +88,7 @@ export class DiskFolder implements Folder {
 
   /** Syncs every parent, because any of them may have been created just now, also by another process. */
   #syncParents(): void {
-    for (let path = this.#path; path !== dirname(path); ) {
+    for (let path = this.#path; path !== dirname(path);) {
       path = dirname(path);
       try {
         this.#syncFolder(path);

@@ -51,7 +51,7 @@ export type StoreFolder = Pick<Folder, 'open' | 'sync'>;
 
 /** Returns true if a call failed only for lack of space: a full disk, a quota, or the file size limit. */
 export function isFull({ code = '', errno }: NodeJS.ErrnoException): boolean {
-  // Node 20 has no code for EDQUOT, and reports only its number.
+  // Node has no code for EDQUOT, and reports only its number.
   return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(code) || errno === -constants.errno.EDQUOT;
 }
 
@@ -77,7 +77,7 @@ export function bytesBeforeZeros(file: ReadableFile, fileOffset: number, bytes: 
 }
 
 export function writeFully(file: OpenFile, bytes: Uint8Array, at: number): void {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     done += file.write(done === 0 ? bytes : bytes.subarray(done), at + done);
   }
 }

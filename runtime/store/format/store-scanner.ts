@@ -164,7 +164,7 @@ export class StoreScanner {
   ): LastBatch {
     this.#load(segment.index, segment.displacement);
     let last = before;
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const batch = this.#batches.verifiedAt(at);
       if (batch === undefined || (last !== undefined && !follows(batch, last.batch))) break;
       visit?.(at, batch);
@@ -305,7 +305,7 @@ export function rewriteUnsynced(file: OpenFile, shape: StoreShape, end: StoreEnd
   file.read(bytes, start);
   const words = new Int32Array(bytes.buffer);
   const offsets: number[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     offsets.push(at);
     at += Math.max(BATCH_HEADER_BYTES, words[at / WORD_BYTES + BYTES]);
   }

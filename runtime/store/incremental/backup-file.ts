@@ -103,7 +103,7 @@ export async function readSteps(
     return buffer.subarray(at - bufferAt, at - bufferAt + length);
   };
   let last: StepHeader | undefined;
-  for (let [at, mark] = [0, file.first]; at < file.bytes; ) {
+  for (let [at, mark] = [0, file.first]; at < file.bytes;) {
     const size = (await read(at, WORD_BYTES)).readUInt32LE();
     if (size % LONG_BYTES !== 0 || size > HEADER_BYTES_MAX) break;
     const header = await read(at, size);

@@ -78,7 +78,7 @@ export class BackupFolder {
   /** Returns `last` and its ancestors, newest first, until one includes `position` or has no parent. */
   chainOf(last: BackupFile, position: number): BackupFile[] {
     const chain: BackupFile[] = [];
-    for (let file: BackupFile | undefined = last; file !== undefined; ) {
+    for (let file: BackupFile | undefined = last; file !== undefined;) {
       chain.push(file);
       file = file.first > position ? this.parentOf(file) : undefined;
     }

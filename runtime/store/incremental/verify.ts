@@ -33,7 +33,7 @@ export async function verifyBackup(directory: string, report?: ReportProgress): 
 
 /** A step may merge or remove files meanwhile, so a problem counts only if the next listing confirms it. */
 async function verifyFolder({ path, context }: BackupFolder) {
-  for (let [seen, suspects] = [new Set<string>(), [] as string[]]; ; ) {
+  for (let [seen, suspects] = [new Set<string>(), [] as string[]]; ;) {
     const folder = await BackupFolder.list(path, context);
     for (const file of folder.files.filter((one) => !seen.has(nameOf(one))))
       await folder.read(file).then(() => seen.add(nameOf(file)), ignoreMissing);

@@ -196,7 +196,7 @@ export class ProcessFile {
 
   /** Like read(), but reads again if it meets a write before it has returned any record. */
   readSettled(): ProcessRecord | undefined {
-    for (let reads = 1; reads < READS_MAX && this.read() === undefined; ) reads++;
+    for (let reads = 1; reads < READS_MAX && this.read() === undefined;) reads++;
     return this.#record;
   }
 
@@ -204,7 +204,7 @@ export class ProcessFile {
     const end = TEXT_AT + buffer.write(JSON.stringify(record), TEXT_AT);
     buffer.writeUInt32LE(end - TEXT_AT, LENGTH_AT);
     buffer.writeUInt32LE(crc32(buffer.subarray(LENGTH_AT, end), this.#seed), CHECKSUM_AT);
-    for (let at = 0; at < end; ) at += writeSync(this.#descriptor, buffer, at, end - at, at);
+    for (let at = 0; at < end;) at += writeSync(this.#descriptor, buffer, at, end - at, at);
   }
 
   /** Returns true if the file has been deleted or replaced. Returns false if that cannot be determined. */

@@ -274,7 +274,7 @@ export class SharedStore {
   ): SharedStoreLocation {
     const { path: directory } = this.#directory;
     const { file: log, identity, roster, directoryId } = this.#lock;
-    for (const taken = new Set(roster.list()); ; ) {
+    for (const taken = new Set(roster.list()); ;) {
       const process = nextProcessNumber(last.threads, taken, this.#skipped);
       const location = {
         directory,

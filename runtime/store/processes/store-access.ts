@@ -116,7 +116,7 @@ export async function openStoreAccess(
       addWriter: writeLock.addWriter,
       mayHaveWriters: writeLock.mayHaveWriters,
       growTo: (bytes) => {
-        for (let missing = 1; appender && missing > 0; ) {
+        for (let missing = 1; appender && missing > 0;) {
           missing = bytes - fstatSync(appender.fd).size;
           if (missing > 0) writeSync(appender.fd, ZEROS, 0, Math.min(missing, ZEROS.length));
         }

@@ -20,7 +20,7 @@ function twoProcesses(): [ProcessSetup, ClientThread, ClientThread] {
 /** Appends entries until `count` more segments have been begun. */
 function begin({ file }: ClientThread, count: number): void {
   while (!file.trySync());
-  for (let begun = 0; begun < count; ) {
+  for (let begun = 0; begun < count;) {
     const { segmentIndex } = file.cursor;
     ok(file.tryAppend(new Uint8Array(128), [], EntryKind.APPLICATION) >= 0);
     if (file.cursor.segmentIndex !== segmentIndex) begun++;

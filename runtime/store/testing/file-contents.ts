@@ -39,7 +39,7 @@ export class FileContents {
   read(bytes: Uint8Array, at: number): number {
     assertOffset(at);
     const length = Math.max(0, Math.min(bytes.length, this.size - at));
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const from = (at + done) % this.#sectorBytes;
       const count = Math.min(this.#sectorBytes - from, length - done);
       const sector = this.#newest((at + done - from) / this.#sectorBytes);
@@ -52,7 +52,7 @@ export class FileContents {
   /** Writes one sector at a time, so a crash can leave the file at any intermediate size. */
   write(bytes: Uint8Array, at: number): void {
     assertOffset(at);
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const from = (at + done) % this.#sectorBytes;
       const count = Math.min(this.#sectorBytes - from, bytes.length - done);
       const index = (at + done - from) / this.#sectorBytes;

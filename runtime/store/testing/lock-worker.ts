@@ -31,7 +31,7 @@ async function lock(directory: string): Promise<DirectoryLock> {
 async function run(directory: string): Promise<void> {
   let held = await lock(directory);
   process.on('message', async (order: LockCommand) => {
-    if (order === 'end') return process.disconnect();
+    if (order === 'end') return process.disconnect?.();
     if (order === 'start') {
       const { pid } = spawn(process.execPath, ['-e', 'setTimeout(() => {}, 60_000)']);
       return void process.send?.(`started ${pid}`);

@@ -171,7 +171,7 @@ export class Explorer {
   walk(choose: (count: number) => number): Walk[] {
     this.#begin();
     const walk: Walk[] = [];
-    for (let row = this.#states.row(0); ; ) {
+    for (let row = this.#states.row(0); ;) {
       const before = row;
       const steps = this.#successors(row).filter(({ transition, row: after }) => {
         const isStep = transition >= 0 && transition % TRANSITION_KINDS <= Transition.OVER;

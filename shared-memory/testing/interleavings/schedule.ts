@@ -6,7 +6,7 @@ import { Act, type Choice } from './machine.ts';
 
 export function formatSchedule(choices: readonly Choice[], names: readonly string[]): string {
   const parts: string[] = [];
-  for (let i = 0; i < choices.length; ) {
+  for (let i = 0; i < choices.length;) {
     const { thread, act } = choices[i];
     if (act !== Act.STEP) {
       parts.push(`${act === Act.KILL ? '!' : '~'}${names[thread]}`);

@@ -23,7 +23,7 @@ const CHANGES = [
 
 function runsBetween(expression: string, zone: string, from: number, to: number): number[] {
   const runs: number[] = [];
-  for (let at = from; (at = nextOccurrence(expression, zone, at)) <= to; ) runs.push(at);
+  for (let at = from; (at = nextOccurrence(expression, zone, at)) <= to;) runs.push(at);
   return runs;
 }
 

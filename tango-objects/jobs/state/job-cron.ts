@@ -58,7 +58,7 @@ export function checkCron(name: string, value: unknown): void {
 
 /** Throws ERR_INVALID_ARGUMENT unless `value` names a time zone. */
 export function checkTimeZone(name: string, value: unknown): void {
-  // Node 22 accepts offsets such as '+01:00'. Node 20 does not, and may share the store.
+  // Node accepts offsets such as '+01:00', but an earlier release on Node 20 may share the store.
   if (typeof value !== 'string' || !/^[a-z]/i.test(value) || !isKnownZone(value)) {
     throw invalid(name, value, "an IANA time zone, such as 'Europe/Berlin'");
   }
@@ -81,7 +81,7 @@ export function isMisleadingZone(timeZone: string): boolean {
 /** Returns the first time later than `after` at which the schedule runs. */
 export function nextOccurrence(cron: string, timeZone: string | undefined, after: number): number {
   const pattern = patternOf(cron);
-  for (let from = Math.floor(after / SECOND_MS) * SECOND_MS; ; ) {
+  for (let from = Math.floor(after / SECOND_MS) * SECOND_MS; ;) {
     const time = nextNearby(pattern, timeZone ?? DEFAULT_TIME_ZONE, from);
     if (time <= from + DAY_MS) return time;
     if (!Number.isFinite(time))

@@ -91,11 +91,7 @@ const SHARED_CRASHES_MAX = 5;
 
 /** The operations that apply to a running attempt, apart from REJECT. */
 type AttemptCode =
-  | typeof COMPLETE
-  | typeof RELEASE
-  | typeof ABANDON
-  | typeof POSTPONE
-  | typeof PROGRESS;
+  typeof COMPLETE | typeof RELEASE | typeof ABANDON | typeof POSTPONE | typeof PROGRESS;
 
 /** An attempt that threw, timed out, or ended because its thread crashed. */
 export interface FailedAttempt<T> {
@@ -109,11 +105,7 @@ export interface FailedAttempt<T> {
  * failed attempt, or false if it was no longer running.
  */
 export type JobResult<T> =
-  | JobEntry<T>
-  | FailedAttempt<T>
-  | FailedAttempt<T>[]
-  | boolean
-  | undefined;
+  JobEntry<T> | FailedAttempt<T> | FailedAttempt<T>[] | boolean | undefined;
 
 /** Throws ERR_UNSUPPORTED for an unknown operation, and changes nothing in that case. */
 export function applyOperation<T>(table: JobTable<T>, stored: Operation<T>): JobResult<T> {

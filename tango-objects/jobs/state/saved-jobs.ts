@@ -35,9 +35,7 @@ export interface SavedQueue extends JobTotals {
 
 /** A job, the state of the queue, or the place that the successor of a key has in its group. */
 export type SavedJob<T> =
-  | SavedEntry<T>
-  | { readonly queue: SavedQueue }
-  | { readonly successor: string };
+  SavedEntry<T> | { readonly queue: SavedQueue } | { readonly successor: string };
 
 /**
  * Yields the queue's state, and then all jobs. A running job is saved as waiting, and its attempt counts. The

@@ -59,7 +59,7 @@ export class JobRescheduler<T> {
 
   async #repair(): Promise<void> {
     const { change, now, refresh } = this.#context;
-    for (let isFull = true; isFull; ) {
+    for (let isFull = true; isFull;) {
       refresh();
       const batch: Operation<T>[] = [];
       for (const operation of this.#operations(now())) {

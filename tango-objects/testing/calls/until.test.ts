@@ -138,7 +138,7 @@ until('awaited calls on the direct link do not starve timers', async () => {
     for (let i = 0; ticks < before + 2; i++) {
       await way(i);
       // Limit the rate, or a fast machine would fill the log within these ticks.
-      for (const endMs = performance.now() + 0.05; performance.now() < endMs; );
+      for (const endMs = performance.now() + 0.05; performance.now() < endMs;);
     }
   }
   clearInterval(timer);

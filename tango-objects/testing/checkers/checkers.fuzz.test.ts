@@ -2,7 +2,7 @@
  * Compares the checkers with a brute-force search over all orders. Each history comes from a sequential run
  * whose operations are stretched until they overlap; then one result is changed. `SEED=` reproduces a run.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
@@ -124,16 +124,16 @@ const change = fc.record({
   to: fc.constantFrom(undefined, true, false, 0, 1, 2, 3),
 });
 
-function checkObject<S, Input>(
+async function checkObject<S, Input>(
   model: Model<S, Input>,
   fresh: () => RealObject<Input>,
   input: fc.Arbitrary<Input>,
-): void {
+): Promise<void> {
   let rejected = 0;
   let accepted = 0;
   const step = fc.record({ input, stretch, fate });
   const steps = fc.array(step, { minLength: 1, maxLength: 6, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, change, (given, { which, to }) => {
       const object = fresh();
       const history = given.map(({ input, stretch: { early, late }, fate }, i) => {
@@ -163,38 +163,38 @@ function checkObject<S, Input>(
   );
 }
 
-fuzz('agrees with brute force on register histories', () => {
+fuzz('agrees with brute force on register histories', async () => {
   const input = fc.oneof(
     fc.record({ type: fc.constant('get' as const) }),
     fc.record({ type: fc.constant('set' as const), value: small }),
     fc.record({ type: fc.constant('compareAndSet' as const), expected: small, value: small }),
   );
-  checkObject(registerModel(0), () => new RealRegister(), input);
+  await checkObject(registerModel(0), () => new RealRegister(), input);
 });
 
-fuzz('agrees with brute force on counter histories', () => {
+fuzz('agrees with brute force on counter histories', async () => {
   const input = fc.oneof(
     fc.record({ type: fc.constant('get' as const) }),
     fc.record({ type: fc.constant('add' as const), n: small }),
   );
-  checkObject(counterModel(), () => new RealCounter(), input);
+  await checkObject(counterModel(), () => new RealCounter(), input);
 });
 
-fuzz('agrees with brute force on map histories', () => {
+fuzz('agrees with brute force on map histories', async () => {
   const key = fc.nat(1);
   const input = fc.oneof(
     fc.record({ type: fc.constantFrom('get' as const, 'has' as const, 'delete' as const), key }),
     fc.record({ type: fc.constantFrom('set' as const, 'setIfAbsent' as const), key, value: small }),
   );
-  checkObject(mapModel(), () => new RealMap(), input);
+  await checkObject(mapModel(), () => new RealMap(), input);
 });
 
-fuzz('agrees with brute force on queue histories', () => {
+fuzz('agrees with brute force on queue histories', async () => {
   const input = fc.oneof(
     fc.record({ type: fc.constant('enqueue' as const), value: small }),
     fc.record({ type: fc.constant('dequeue' as const) }),
   );
-  checkObject(queueModel(), () => new RealQueue(), input);
+  await checkObject(queueModel(), () => new RealQueue(), input);
 });
 
 type Lists = Readonly<Record<string, readonly ListValue[]>>;
@@ -306,11 +306,11 @@ function checkCycle({ type, dependencies, transactions }: Anomaly): void {
   if (name === 'G2-item') assert.ok(count('rw') > 1);
 }
 
-fuzz('agrees with brute force on transaction histories', () => {
+fuzz('agrees with brute force on transaction histories', async () => {
   const types = new Map<string, number>();
   let accepted = 0;
   const transactions = fc.array(transaction, { minLength: 1, maxLength: 6, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(transactions, fc.array(corruption, { maxLength: 2 }), (given, harms) => {
       const history = recorded(given, false);
       const good = checkStrictSerializability(history);

@@ -75,7 +75,7 @@ export class DependencyGraph {
     });
     const next = new Int32Array(order.length + 1).fill(order.length);
     for (let at = order.length - 1; at >= 0; at--) next[at] = writers[at] >= 0 ? at : next[at + 1];
-    for (let at = next[0]; at < order.length; ) {
+    for (let at = next[0]; at < order.length;) {
       const after = next[at + 1];
       if (after < order.length) this.#add(writers[at], writers[after], WW, number, after);
       at = after;

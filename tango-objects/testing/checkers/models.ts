@@ -73,8 +73,7 @@ export function mapModel(): Model<Held, MapInput> {
 }
 
 export type QueueInput =
-  | { readonly type: 'enqueue'; readonly value: unknown }
-  | { readonly type: 'dequeue' };
+  { readonly type: 'enqueue'; readonly value: unknown } | { readonly type: 'dequeue' };
 
 /** A FIFO queue. `dequeue` returns undefined if it is empty. Each step is linear in the queue's length. */
 export function queueModel(): Model<readonly unknown[], QueueInput> {

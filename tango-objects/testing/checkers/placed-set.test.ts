@@ -1,18 +1,18 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { PlacedSet } from './placed-set.ts';
 
 const placedSet = suite('placed set');
 
-placedSet('gives each set a unique key regardless of how the set was built', () => {
+placedSet('gives each set a unique key regardless of how the set was built', async () => {
   const index = fc.nat(95);
   // Build sets as a search does: a full prefix, with a few members added or removed.
   const full = fc.nat(96);
   const changes = fc.array(index, { maxLength: 6 });
   const setsByKey = new Map<string, string>();
   const keysBySet = new Map<string, string>();
-  fc.assert(
+  await fc.assert(
     fc.property(full, changes, changes, (size, added, passing) => {
       const members = new Set<number>();
       const placed = new PlacedSet(96);

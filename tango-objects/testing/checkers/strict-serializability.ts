@@ -127,7 +127,7 @@ class Explainer {
     const start = steps.findIndex(({ kind }) => kind !== REALTIME);
     const rotated = [...steps.slice(start), ...steps.slice(0, start)];
     const short: Step[] = [rotated[0]];
-    for (let i = 1; i < rotated.length; ) {
+    for (let i = 1; i < rotated.length;) {
       const { from } = rotated[i];
       const far = rotated.findLastIndex(({ to }, at) => at >= i && this.#returnedBefore(from, to));
       short.push(far < 0 ? rotated[i] : { kind: REALTIME, edge: -1, from, to: rotated[far].to });

@@ -1,5 +1,5 @@
 /** The contract of an application-defined object: a bank whose conflicts are detected per account. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { call, type ObjectContract } from './object-contract.ts';

@@ -2,7 +2,7 @@
  * Tests the contract cases themselves: each case must fail for an object with the defect that it checks
  * for.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { MessageType } from '../../../actors/message.ts';

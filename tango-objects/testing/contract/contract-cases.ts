@@ -1,6 +1,6 @@
 /** The cases that every object must pass. A failing case throws an error that lists the calls involved. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Fields } from '../../export/class-lines.ts';
 import { parseLine } from '../../export/json-lines.ts';
 import type { Tango } from '../../tango.ts';
@@ -308,7 +308,7 @@ async function forSteps(
   { seed, runs, shrinks }: RandomOptions,
   check: (steps: readonly Step[]) => Promise<void>,
 ): Promise<void> {
-  const property = fc.asyncProperty(stepsOf(contract.calls, STEPS_MAX), check);
+  const property = fc.property(stepsOf(contract.calls, STEPS_MAX), check);
   const options = { seed, numRuns: runs, endOnFailure: !shrinks, includeErrorInReport: true };
   await fc.assert(property, options);
 }

@@ -2,7 +2,7 @@
  * A stress client that makes calls from all contracts and records histories for the linearizability
  * checker.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkLinearizability } from '../checkers/linearizability.ts';
 import type { Operation } from '../checkers/operation.ts';
 import { valueKey } from '../checkers/value-key.ts';
@@ -45,7 +45,7 @@ export class ContractClient extends StressClient {
       const { name } = contract;
       const caller = await Caller.open(contract, tango, `${name} ${round}`);
       const draw = { seed: random.below(SEED_MAX), numRuns: CALLS };
-      used.push({ name, caller, calls: fc.sample(contract.calls, draw) });
+      used.push({ name, caller, calls: await fc.sample(contract.calls, draw) });
     }
     return new ContractClient(options, used);
   }

@@ -1,5 +1,5 @@
 /** The counter's contract. Every call depends on the whole counter, and `add` returns the new sum. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TangoCounter } from '../../counter/tango-counter.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 

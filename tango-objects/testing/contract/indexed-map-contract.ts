@@ -1,5 +1,5 @@
 /** The contract of a map with secondary indexes and a codec: the map contract plus lookups by value. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { MapOptions } from '../../map/map-options.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import { MapModel, mapContract } from './map-contract.ts';

@@ -1,5 +1,5 @@
 /** The contract of a job queue without workers. places.test.ts and job-places.test.ts add workers. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { JobLimit, JobOptions } from '../../jobs/state/job-options.ts';
 import { TangoJobs } from '../../jobs/tango-jobs.ts';
 import { call, type ObjectContract } from './object-contract.ts';

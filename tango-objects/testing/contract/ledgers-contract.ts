@@ -2,7 +2,7 @@
  * The contract of ledgers. A ledger is created together with its entries in one transaction, so either
  * client can write. The restrictions on other threads are tested in tango-ledgers.test.ts.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TangoError, type TangoErrorCode } from '../../../common/tango-error.ts';
 import { TangoLedgers } from '../../ledgers/tango-ledgers.ts';
 import { call, type ObjectContract } from './object-contract.ts';

@@ -2,7 +2,7 @@
  * The list's contract. Element access conflicts per index, appends conflict with reads of the length, and
  * other changes conflict with every read.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { invalid } from '../../../common/arguments.ts';
 import { TangoList } from '../../list/tango-list.ts';
 import { call, type ObjectContract } from './object-contract.ts';

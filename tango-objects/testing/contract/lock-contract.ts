@@ -2,7 +2,7 @@
  * The lock's contract for a client that acquires it and releases it immediately. Tokens, queueing and the
  * death of a holder are tested in tango-lock.test.ts and places.test.ts.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TangoLock } from '../../lock/tango-lock.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 

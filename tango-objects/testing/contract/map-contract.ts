@@ -1,5 +1,5 @@
 /** The map's contract. Conflicts are detected per key; `size` and iteration conflict with every key. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ExpiryOptions } from '../../map/map-options.ts';
 import { TangoMap } from '../../map/tango-map.ts';
 import type { TangoSortedMap } from '../../map/tango-sorted-map.ts';

@@ -2,7 +2,7 @@
  * The namespace's contract, without sessions. A change to a node conflicts only with calls that refer to
  * that node.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TangoError, type TangoErrorCode } from '../../../common/tango-error.ts';
 import type { NodeChange } from '../../namespace/node-changes.ts';
 import { TangoNamespace } from '../../namespace/tango-namespace.ts';

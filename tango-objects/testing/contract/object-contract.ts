@@ -5,7 +5,7 @@
  */
 import { inspect } from 'node:util';
 import { serialize } from 'node:v8';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TangoError } from '../../../common/tango-error.ts';
 import type { ObjectType } from '../../../runtime/objects/base/object-type.ts';
 import { isDeepEqual } from '../../base/same-value.ts';

@@ -1,5 +1,5 @@
 /** Randomly overlapping transactions must behave as if each had run alone at its commit point. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { suite } from 'uvu';
 import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
@@ -133,7 +133,7 @@ for (const contract of CONTRACTS) {
     const acts = fc.array(actionOf(contract.calls, 0), { minLength: 1, maxLength: 4 });
     const begins = fc.constantFrom(...contract.conflicts.map(({ given }) => given));
     let names = 0;
-    const property = fc.asyncProperty(begins, acts, (given, one) =>
+    const property = fc.property(begins, acts, (given, one) =>
       run(contract, given, clients, `o${++names}`, one),
     );
     try {

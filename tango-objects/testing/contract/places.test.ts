@@ -4,7 +4,7 @@
  * history and feeds reflect that.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { inLongRun, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
@@ -81,7 +81,9 @@ for (const place of LOCATIONS.slice(1)) {
           await Caller.open(later, clients[0], name),
           await Caller.open(contract, clients[1], name),
         ];
-        const steps = fc.sample(stepsOf(calls, 12), { seed: SEED, numRuns: 4 * RUNS }).flat();
+        const steps = (
+          await fc.sample(stepsOf(calls, 12), { seed: SEED, numRuns: 4 * RUNS })
+        ).flat();
         let model = new ModelCaller(contract);
         for (const [i, step] of steps.entries()) {
           await clients[i % 2].sync();

@@ -1,5 +1,5 @@
 /** The queue's contract. Producers do not conflict; consumers conflict over the head of the queue. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TangoQueue } from '../../queue/tango-queue.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 

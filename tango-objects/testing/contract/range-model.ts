@@ -1,5 +1,5 @@
 /** An array-based model of range queries over a map's keys or an index. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export type Entry = [key: unknown, value: unknown];
 export type Bound = string | number;

@@ -1,5 +1,5 @@
 /** The register's contract. Every call reads or writes the whole register. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isDeepEqual } from '../../base/same-value.ts';
 import { TangoRegister } from '../../register/tango-register.ts';
 import { call, type ObjectContract } from './object-contract.ts';

@@ -1,5 +1,5 @@
 /** The set's contract. Conflicts are detected per member; `size` and iteration conflict with every member. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TangoSet } from '../../set/tango-set.ts';
 import { call, type ObjectContract } from './object-contract.ts';
 

@@ -1,5 +1,5 @@
 /** The sorted map's contract: the map contract in key order. Range reads conflict with every change. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TangoSortedMap } from '../../map/tango-sorted-map.ts';
 import {
   composedOfMap,

@@ -1,7 +1,7 @@
 /**
  * Runs random calls, standalone and in transactions, on an object and its model, and compares the results.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type Call,
   type Caller,

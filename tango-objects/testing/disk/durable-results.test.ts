@@ -129,7 +129,7 @@ for (const durability of ['commit', 'later'] as const) {
       const resolved: string[] = [];
       const all = await withoutDisk(tango, async () => {
         soon.setSync('due', 1, { ttlMs: 1 });
-        for (const end = Date.now() + 2; Date.now() < end; );
+        for (const end = Date.now() + 2; Date.now() < end;);
         const calls = Object.entries({
           'waits: a change': sure.set(1, 1),
           'a change': soon.set(1, 1),

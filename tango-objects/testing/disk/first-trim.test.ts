@@ -75,7 +75,7 @@ test('a search of a slow file yields after each read', async () => {
   const search = new KnownCheckpoints().from(client, playback.loader, () => 0);
   let readsMax = 0;
   function* counted() {
-    for (let reply: never | undefined; ; ) {
+    for (let reply: never | undefined; ;) {
       const before = read.length;
       // Each read from the file takes 10 ms on this clock.
       client.context = Object.create(context, { now: { value: () => 10 * read.length } });

@@ -84,7 +84,7 @@ function add(peer: Peer, key: string): Promise<string> {
 }
 
 async function addEventually(peer: Peer, key: string): Promise<void> {
-  for (let result: string; (result = await add(peer, key)) !== 'ok'; )
+  for (let result: string; (result = await add(peer, key)) !== 'ok';)
     assert.is(result, 'ERR_DISK_FULL');
 }
 

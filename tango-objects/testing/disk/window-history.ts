@@ -25,7 +25,7 @@ export async function writeHistory(
   steps: number[] = [],
 ): Promise<number[]> {
   const register = await tango.register<Uint8Array>('value');
-  for (const end = steps.length + count; steps.length < end; ) {
+  for (const end = steps.length + count; steps.length < end;) {
     await register.set(new Uint8Array(bytesOf(`value ${steps.length}`)));
     const position = await tango.log.append(bytesOf(`entry ${steps.length}`), {
       streams: [STREAM],

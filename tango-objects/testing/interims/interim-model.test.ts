@@ -199,7 +199,7 @@ async function round(model: Model, random: Random, directory: string): Promise<s
     await tango.checkpoint();
   }
   const end = model.count + 500 + random.below(2000);
-  for (let writer = all[0]; model.count < end; ) {
+  for (let writer = all[0]; model.count < end;) {
     await changeSome(writer);
     if (random.chance(1 / 20)) writer = random.pick(all);
     if (random.chance(1 / 10)) await settled(writer.tango);

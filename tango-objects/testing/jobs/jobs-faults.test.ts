@@ -107,7 +107,7 @@ test('a deletion that is rolled back aborts nothing', async () => {
   const body = (): never => {
     jobs.deleteSync(key);
     // Long enough for reads of the signal to count as polling.
-    for (const end = now() + 60; now() < end && !running?.signal.aborted; );
+    for (const end = now() + 60; now() < end && !running?.signal.aborted;);
     throw running?.signal.aborted;
   };
   assert.is(await tango.transact(body).catch((isAborted) => isAborted), false);

@@ -83,7 +83,7 @@ export class DiskBank {
     random: Random,
     { blocks: mayBlock, isOver }: WorkOptions,
   ): Promise<void> {
-    for (let number = (this.tellers.get(teller) ?? 0) + 1; !isOver(); ) {
+    for (let number = (this.tellers.get(teller) ?? 0) + 1; !isOver();) {
       const what = random.pick(WORKS);
       const blocks = random.chance(BLOCKING) && mayBlock;
       if (what === 'transfer') await this.#transfer(teller, number++, random, blocks);

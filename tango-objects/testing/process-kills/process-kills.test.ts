@@ -95,7 +95,7 @@ async function runSeries(seed: number, count: number): Promise<ReportChecker> {
     entryBytesMax: 4096,
     logBytes: random.pick([128, 256, 512]) * 1024,
   };
-  for (let killed = 0; killed < count; ) if (await runOne(checker, options, random)) killed++;
+  for (let killed = 0; killed < count;) if (await runOne(checker, options, random)) killed++;
   await runOne(checker, options, random, true);
   return checker;
 }

@@ -73,12 +73,12 @@ all('a checkpoint frees space although a change of another process spans its mar
   RecordAppender.prototype.inParts = function* (...args) {
     RecordAppender.prototype.inParts = inParts;
     const record = yield* this.inParts(...args);
-    for (step = 'parts'; step === 'parts'; ) yield* pause(1);
+    for (step = 'parts'; step === 'parts';) yield* pause(1);
     return record;
   };
   RecordAppender.prototype.states = function* (planned) {
     RecordAppender.prototype.states = states;
-    for (step = 'mark'; step === 'mark'; ) yield* pause(1);
+    for (step = 'mark'; step === 'mark';) yield* pause(1);
     return yield* this.states(planned);
   };
   const large = 'x'.repeat(200_000);

@@ -1,5 +1,5 @@
 /** Makes random calls from all contracts in one process, and records them for the linearizability checker. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { sleep } from '../../../shared-memory/testing/within.ts';
@@ -23,7 +23,7 @@ export async function makeCalls(plan: CallPlan): Promise<ClientRecord[]> {
   const records: ClientRecord[] = [];
   for (const contract of CONTRACTS) {
     const caller = await Caller.open(contract, tango, contract.name);
-    const calls = fc.sample(contract.calls, { seed: seed + client, numRuns: callsPerObject });
+    const calls = await fc.sample(contract.calls, { seed: seed + client, numRuns: callsPerObject });
     const arrived = await tango.counter(`arrived at ${contract.name}`);
     await arrived.add(1);
     await tango.until(() => arrived.value === clients || undefined);

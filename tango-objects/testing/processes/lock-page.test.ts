@@ -77,7 +77,7 @@ function stopWriting(peer: Peer): Promise<number> {
 async function stopWithoutExemption(peer: Peer): Promise<void> {
   const mark = () => fs.readFileSync(join(shared.directory, 'log')).subarray(464, 476);
   const hasNoExemption = (): boolean => mark().every((byte) => byte === 0x0a);
-  for (let isStopped = false; !isStopped; ) {
+  for (let isStopped = false; !isStopped;) {
     await until('the exemption has ended', hasNoExemption);
     // Check again WITH the write lock, without which the mark cannot change.
     await shared.withWriteLock(async () => {
@@ -152,7 +152,7 @@ for (const [kind, start] of Object.entries(OUTSIDERS)) {
     const slowly = outsider.run(async ({ tango }) => {
       const map = await tango.map<string, number>('map');
       map.updateSync('n', (n = 0) => {
-        for (const endMs = Date.now() + 30; Date.now() < endMs; );
+        for (const endMs = Date.now() + 30; Date.now() < endMs;);
         return n + 1;
       });
     });

@@ -59,7 +59,7 @@ const scope = {
   },
   stopServing: () => void (parentPort ?? process).off('message', serve),
   blockOn: (path) => {
-    for (writeFileSync(path, ''); existsSync(path); ) block(POLL_MS);
+    for (writeFileSync(path, ''); existsSync(path);) block(POLL_MS);
   },
 } as PeerScope;
 

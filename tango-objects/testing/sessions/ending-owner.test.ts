@@ -48,7 +48,7 @@ async function repeat({ tango, report, codeOf }: PeerScope, call: BlockingCall):
     transactSync: (i) => tango.transactSync(() => map.setSync(0, (map.get(0) ?? 0) + i + 1)),
     appendSync: append,
     slowAppendSync: () => {
-      for (const endMs = performance.now() + 5; performance.now() < endMs; );
+      for (const endMs = performance.now() + 5; performance.now() < endMs;);
       append();
     },
     trimSync: () => tango.log.trimSync(append()),

@@ -214,7 +214,7 @@ export class ListClient extends StressClient {
     if (this.#generations.has(name)) return keyOf();
     // A thread that starts late skips the generations that other threads have filled.
     this.#generations.set(name, 0);
-    for (let before = ''; before !== keyOf(); ) {
+    for (let before = ''; before !== keyOf();) {
       before = keyOf();
       this.#read(before);
     }

@@ -1,5 +1,5 @@
 /** Helpers for property tests of on-disk stores with arbitrary values. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { open, type Tango } from '../../tango.ts';
 
@@ -11,7 +11,7 @@ export const anyValue = fc.anything({
   withTypedArray: true,
   withSparseArray: true,
   withNullPrototype: true,
-  withUnicodeString: true,
+  stringUnit: 'binary',
   key: fc.oneof(
     fc.string(),
     fc.constantFrom(
@@ -41,7 +41,7 @@ export async function checkRandom<T>(
   try {
     const numRuns = amount('RUNS', runs);
     await fc.assert(
-      fc.asyncProperty(values, async (value) => property(value)),
+      fc.property(values, async (value) => property(value)),
       {
         seed: SEED,
         numRuns,

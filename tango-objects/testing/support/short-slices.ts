@@ -17,7 +17,7 @@ export function shortSlices(checks: number): Disposable {
     counts.set(this, count);
     if (count % checks !== 0 || count > checks * SHORT_SLICES_MAX) return isOver.call(this, steps);
     // Use up the time of a slice. Otherwise the idle loop could resume the procedure in the same tick.
-    for (const endMs = performance.now() + SLICE_MS; performance.now() < endMs; );
+    for (const endMs = performance.now() + SLICE_MS; performance.now() < endMs;);
     return true;
   };
   return {

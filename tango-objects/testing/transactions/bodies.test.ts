@@ -3,7 +3,7 @@
  */
 
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { TangoError } from '../../../common/tango-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
@@ -32,7 +32,7 @@ bodies('a transaction can read but not change an object of another log', async (
     const caller = await Caller.open(contract, other, contract.name);
     const before = caller.observe();
     const tail = other.log.tailSync();
-    const calls = fc.sample(contract.calls, { numRuns: 30, seed: 1 });
+    const calls = await fc.sample(contract.calls, { numRuns: 30, seed: 1 });
     for (const one of calls.filter((each) => caller.isPlainChange(each))) {
       for (const method of [one[0], `${one[0]}Sync`]) {
         const code = await codeOf(() =>

@@ -1,6 +1,6 @@
 /** What the functions of a round see of each other's changes, and what their reads cost in the log. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { TimeSlice } from '../../../runtime/log/time-slices.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
@@ -152,7 +152,7 @@ test(`every attempt in a shared store sees what a serial call sees, SEED=${SEED}
   const serial = await logs.open();
   const steps = fc.array(fc.tuple(fc.nat(17), fc.nat(1), fc.nat(5)), { maxLength: 3 });
   const numRuns = amount('RUNS', { short: 24, long: 1000 });
-  const rounds = fc.sample(fc.array(steps, { minLength: 16, maxLength: 16 }), {
+  const rounds = await fc.sample(fc.array(steps, { minLength: 16, maxLength: 16 }), {
     seed: SEED,
     numRuns,
   });

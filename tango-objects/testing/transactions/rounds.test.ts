@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import type { TangoEvents } from '../../../runtime/log/events.ts';
 import { TimeSlice } from '../../../runtime/log/time-slices.ts';
@@ -396,7 +396,10 @@ test(`random rounds with retries give the results of serial calls, SEED=${SEED}`
   const step = fc.tuple(fc.nat(59), fc.nat(2), fc.nat());
   const plan = fc.record({ first: step, retry: fc.option(step, { freq: 2 }) });
   const numRuns = amount('RUNS', { short: 40, long: 400 });
-  const rounds = fc.sample(fc.array(plan, { minLength: 8, maxLength: 8 }), { seed: SEED, numRuns });
+  const rounds = await fc.sample(fc.array(plan, { minLength: 8, maxLength: 8 }), {
+    seed: SEED,
+    numRuns,
+  });
   for (const [round, plans] of rounds.entries()) {
     const perform = (all: typeof calls, [call, n, value]: number[]): unknown => {
       const ofType = all[round % all.length];

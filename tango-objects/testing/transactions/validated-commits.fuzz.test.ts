@@ -2,7 +2,7 @@
  * Compares the sequencer with the judge, on random calls of every built-in type: a commit that the sequencer
  * validates would have taken effect as a full record. The results are also compared with the types' models.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { applyProjectionChange } from '../../../runtime/recovery/projection-change.ts';
 import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
@@ -115,12 +115,13 @@ for (const contract of CONTRACTS) {
   const name = `${contract.name}: the judge agrees with the sequencer`;
   fuzz(name, async () => {
     let validated = 0;
-    const property = fc.asyncProperty(racesOf(contract), async (races) => {
+    const property = fc.property(racesOf(contract), async (races) => {
       validated += await runRaces(contract, races).finally(() => logs.close());
     });
-    const run = await fc.check(property, { seed: SEED, numRuns: RUNS, endOnFailure: true });
     const again = `again with: SEED=${SEED} RUNS=${RUNS} CASE='${name}' node ${import.meta.filename}`;
-    assert.not(run.failed, `${run.errorInstance}\n${again}`);
+    await fc
+      .assert(property, { seed: SEED, numRuns: RUNS, endOnFailure: true })
+      .catch((error: Error) => assert.unreachable(`${error.cause ?? error}\n${again}`));
     assert.ok(validated > 0, `no commit was validated; ${again}`);
   });
 }

@@ -89,7 +89,7 @@ export class MachineRun {
     const fillsDisk = random.chance(0.25);
     const isCopyOnWrite = random.fork('disk').chance(0.25);
     machine.rejectsOverwrites = isCopyOnWrite && random.chance(0.7);
-    for (this.#stepsLeft = count; this.#stepsLeft > 0 && this.crashed === undefined; ) {
+    for (this.#stepsLeft = count; this.#stepsLeft > 0 && this.crashed === undefined;) {
       if (fillsDisk && random.chance(0.03)) {
         const size = machine.disk.contents(STORE_NAME).length;
         machine.fileBytesMax = random.pick([size + random.below(1000), Number.POSITIVE_INFINITY]);

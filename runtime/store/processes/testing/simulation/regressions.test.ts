@@ -150,7 +150,7 @@ regressions('a frozen process learns of the trim that has let the file shrink', 
   // The second trim is then recorded only in the middle of the lowest segment.
   appendUntilSegment(0);
   trim(cursor.mark);
-  for (let isDone = false; !isDone; ) assert.ok(file.tryWithLock(() => (isDone = writer.shrink())));
+  for (let isDone = false; !isDone;) assert.ok(file.tryWithLock(() => (isDone = writer.shrink())));
   assert.is(cursor.last.segments, 3);
   assert.is(contentAt(reader.client, position)[0], TRIMMED);
   assert.ok(reader.file.trySync());
