@@ -309,8 +309,9 @@ async function forSteps(
   check: (steps: readonly Step[]) => Promise<void>,
 ): Promise<void> {
   const property = fc.property(stepsOf(contract.calls, STEPS_MAX), check);
-  const options = { seed, numRuns: runs, endOnFailure: !shrinks, includeErrorInReport: true };
-  await fc.assert(property, options);
+  const plugins = [fc.defaultReporter({ includeErrorInReport: true })];
+  const options = { seed, numRuns: runs, endOnFailure: !shrinks, noDefaultPlugins: true };
+  await fc.assert(property, { ...options, plugins });
 }
 
 /**
