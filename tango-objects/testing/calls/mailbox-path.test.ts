@@ -39,7 +39,8 @@ test.after(() => {
 /** Returns the owner, on the direct link, and a writer whose next change takes the mailbox path. */
 async function setUp(options?: OpenOptions) {
   const owner = await logs.openWithThreads({ link: 'direct', ...options });
-  const writer = logs.add(await attachScripted(owner.handle, 'mailbox'));
+  // The owner's close() ends the writer, whose own close() rejects in some tests.
+  const writer = await attachScripted(owner.handle, 'mailbox');
   const counter = await writer.counter('counter');
   const map = await writer.map<string, unknown>('map');
   assert.ok(viewsOf(writer).fastPath.maySend());
@@ -200,21 +201,20 @@ for (const method of ['transact', 'transactSync'] as const) {
       const { owner, writer, counter } = await setUp();
       const foreign = await owner.counter('counter');
       let closed: Promise<void> | undefined;
-      const result = await writer[method](() => {
+      const committed = writer[method](() => {
         if (closed === undefined && added > 0) foreign.addSync(added);
         const sum = counter.addSync(1);
         closed = writer.close();
         return sum;
       });
-      await closed;
+      const [result] = await Promise.all([committed, closed]);
       assert.equal([result, foreign.value], [added + 1, added + 1]);
     }
   });
 }
 
 test('close() rejects if it was called by a transaction that cannot be stored', async () => {
-  const writer = await attachScripted((await setUp()).owner.handle, 'mailbox');
-  const counter = await writer.counter('counter');
+  const { writer, counter } = await setUp();
   writer.failAppend(FIRST_OBJECT_ID, new TangoError('ERR_TIMEOUT', 'no reply'));
   const transact = () =>
     writer.transact(() => {
