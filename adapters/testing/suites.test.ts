@@ -38,7 +38,7 @@ for (const place of PLACES) {
     const attempt = () => run(place, '--test-reporter=tap', skip, 'fastify-rate-limit.js');
     // Some tests have to make their requests within a real second, which a busy machine may not allow.
     const output = await attempt().catch(attempt).catch(attempt);
-    assert.is(/^# pass +(\d+)$/m.exec(output)?.[1], '101');
+    assert.is(/^# pass +(\d+)$/m.exec(output)?.[1], '108');
   });
 
   optionalTest(`keyv 5: ${place.name}`, async () => {
