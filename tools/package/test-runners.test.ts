@@ -3,7 +3,7 @@
  * tools/package/test-runners`.
  */
 import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -42,11 +42,14 @@ runners.after(() => {
 /** Asserts that a runner passes this number of tests, reports no open handle, and exits. */
 async function passes(args: readonly string[], tests = SCENARIOS): Promise<void> {
   const options = { cwd: project, timeout: 240_000 };
-  const running = promisify(execFile)(process.execPath, [...args, '--testTimeout=60000'], options);
-  const { stdout, stderr } = await running.catch((error) => {
-    throw new Error(`${error.message}${error.stdout}`);
+  const report = join(project, 'report.json');
+  writeFileSync(report, '');
+  const flags = ['--testTimeout=60000', `--outputFile=${report}`];
+  const running = promisify(execFile)(process.execPath, [...args, ...flags], options);
+  const { stderr } = await running.catch((error) => {
+    throw new Error(`${error.message}${error.stdout}${readFileSync(report, 'utf8')}`);
   });
-  const { numPassedTests, openHandles = [] } = JSON.parse(stdout);
+  const { numPassedTests, openHandles = [] } = JSON.parse(readFileSync(report, 'utf8'));
   assert.equal([numPassedTests, openHandles], [tests, []], stderr);
 }
 
