@@ -37,6 +37,9 @@ export function hasOwnSlice(): boolean {
   return isOfTask && !isSliceOver();
 }
 
+/** Returns whether a caller has yielded, and still waits for its time slice. */
+export const hasYieldedCallers = (): boolean => waitingCount + dueCount > 0;
+
 /** Calls `task` in the next event-loop tick, in a time slice of its own. */
 export function inNextSlice(task: () => void): void {
   waitingCount++;

@@ -6,6 +6,7 @@
 import * as assert from 'uvu/assert';
 import { Counter } from '../../../actors/thread-counters.ts';
 import { TangoError } from '../../../common/tango-error.ts';
+import { isSliceOver } from '../../../runtime/log/tick-slices.ts';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { DataQuota } from '../../../runtime/objects/limits/data-quota.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
@@ -139,6 +140,24 @@ test('a change waits for the entry that is in flight, and a read sees that entry
   await undefined;
   assert.is(counter.value, 11);
   assert.is(slowBatches, 0);
+});
+
+test('a result that waits for the next time slice is not overtaken', async () => {
+  const { writer, counter, map } = await setUp();
+  const earlierCalls = [
+    () => writer.transact(() => counter.addSync(1)),
+    () => map.update('sum', (sum = 0) => Number(sum) + 1),
+  ];
+  for (const earlier of earlierCalls) {
+    for (let i = 0; i < CALLS; i++) {
+      await counter.add(1);
+      while (!isSliceOver());
+      const order: number[] = [];
+      const calls = [earlier(), map.set('last', i)];
+      await Promise.all(calls.map((call, index) => call.then(() => order.push(index))));
+      assert.equal(order, [0, 1]);
+    }
+  }
 });
 
 test('a failed append is looked up in the log, which is held for that', async () => {

@@ -75,6 +75,10 @@ export const MAILBOX_PATH_MUTANTS: readonly Mutant[] = [
     'views.transactions.current === undefined',
     'true',
   ]),
+  mutant('a thread polls ahead of a delayed result', 'runtime/log/client-host', 'not overtaken', [
+    '!hasYieldedCallers()',
+    'true',
+  ]),
   starves(
     'a loop of awaited calls never leaves its tick',
     'Math.min(this.#yieldAtMs, this.#exchangeEndMs)',
