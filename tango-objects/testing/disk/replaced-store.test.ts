@@ -81,13 +81,17 @@ for (const processes of [false, true]) {
       const writer = processes ? await openStore(directory, true) : tango;
       const map = await tango.map<string, string>('m');
       await tango.backup(backup);
-      await (await writer.map('m')).set('key', 'last');
+      const writerMap = await writer.map('m');
+      await writerMap.set('key', 'last');
       EVENTS[event][0]();
       const error = await within(DEADLINE_MS, 'an answer', errorOf(map.set('other', '')));
       assert.match(error.message, 'backup()');
       const rescued = join(logs.directory, 'rescued');
       await within(DEADLINE_MS, 'the backup', tango.backup(rescued));
       assert.is((await (await openStore(rescued)).map('m')).get('key'), 'last');
+      // Until the writer has noticed the failure, its close() may be flushing the rejected entry, and reject.
+      const later = await within(DEADLINE_MS, 'an answer', errorOf(writerMap.set('later', '')));
+      assert.is(later.code, 'ERR_DISK_FAILED');
     });
   }
 }
