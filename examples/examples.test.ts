@@ -93,10 +93,10 @@ async function serveInProcesses(): Promise<void> {
   const [data, backup, restored] = ['data', 'backup', 'restored'].map((name) =>
     join(directory, name),
   );
-  const env = { ...process.env, BACKUP: backup };
-  const primary = spawn(process.execPath, [pathOf('service'), data, '0', '2'], { env });
+  const options = { env: { ...process.env, BACKUP: backup }, timeout: 120_000 };
+  const primary = spawn(process.execPath, [pathOf('service'), data, '0', '2'], options);
   try {
-    const signal = AbortSignal.timeout(120_000);
+    const signal = AbortSignal.timeout(options.timeout);
     let [output, errors] = ['', ''];
     primary.stdout.on('data', (text) => (output += text));
     primary.stderr.on('data', (text) => (errors += text));

@@ -90,7 +90,8 @@ async function killAndResume(): Promise<void> {
     Array.from({ length: 2500 }, (_, i) => [`${i % 7}/${i}`, `${i}`]),
   );
   write(texts);
-  const first = spawn(process.execPath, [fileURLToPath(EXAMPLE), store, root]);
+  const args = [fileURLToPath(EXAMPLE), store, root];
+  const first = spawn(process.execPath, args, { timeout: RUN_MS_MAX });
   const closed = once(first, 'close');
   const signal = AbortSignal.timeout(RUN_MS_MAX);
   const [line] = await once(first.stdout, 'data', { signal }).finally(() => first.kill('SIGKILL'));

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
-import { until } from '../../shared-memory/testing/within.ts';
+import { until, within } from '../../shared-memory/testing/within.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { filesIn } from '../../tango-objects/testing/backups/backup-fixture.ts';
 import { CLI, run } from './testing/run-command.ts';
@@ -168,7 +168,7 @@ for (const signal of ['SIGINT', 'SIGKILL'] as const)
     let err = '';
     child.stderr.on('data', (text) => (err += text));
     try {
-      await once(child.stdout, 'data', { signal: AbortSignal.timeout(120_000) });
+      await within(120_000, 'the stall', once(child.stdout, 'data'));
       await until('the progress', () =>
         /\r.{4}progress: reading the backup, [\d.]+ kB so far/.test(err),
       );

@@ -4,9 +4,13 @@
  *     const value = await within(1000, 'the reply of the sequencer', reply);
  *     await until('its index comes back', () => tango.stats().attached === 1);
  */
+import { channel } from 'node:diagnostics_channel';
 import { inspect } from 'node:util';
 import { setTimeout } from '../real-time.ts';
 import { LoadAwareDeadline } from './load-aware-deadline.ts';
+
+/** A timeout is published on this diagnostics channel, to which the test runner subscribes. */
+export const TIMEOUT_CHANNEL = 'tangolog.test.timeout';
 
 /** The default timeout. It is longer than any wait of a test on an idle machine. */
 const TIMEOUT_MS = 30_000;
@@ -21,7 +25,11 @@ export async function within<T>(ms: number, what: string, promise: PromiseLike<T
   // Made before the wait, so that its stack shows the caller.
   const late = new Error(`not within ${ms} ms: ${what}`);
   const deadline = new Promise<never>((_resolve, reject) => {
-    timer = new LoadAwareDeadline(ms, () => reject(late));
+    timer = new LoadAwareDeadline(ms, () => {
+      // Publish BEFORE rejecting, because the test then kills its child processes.
+      channel(TIMEOUT_CHANNEL).publish(late);
+      reject(late);
+    });
   });
   try {
     return await Promise.race([promise, deadline]);

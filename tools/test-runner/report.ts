@@ -1,7 +1,8 @@
 /** The runner's output: one line per file, and the details of each failed file at the end. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';
-import { relative } from 'node:path';
+import { tmpdir } from 'node:os';
+import { basename, join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { TestFileReport } from './test-file.ts';
 
@@ -17,6 +18,15 @@ const SETTINGS = [
   /^(?:WINE\w+|WINDOWS_NODE|TANGOLOG_(?:BUN|REDIS))$/,
 ];
 const LOCATION = /((?:file:\/\/)?\/[^\s()]+\.js):(\d+):(\d+)/g;
+
+/** Saves a failed file's stacks in a new temporary folder, and adds the path to the file's problems. */
+export function saveStacks(report: TestFileReport): TestFileReport {
+  const { file, problems, stacks } = report;
+  if (problems.length === 0 || stacks === '') return report;
+  const path = join(mkdtempSync(join(tmpdir(), 'tangolog-stacks-')), `${basename(file)}.txt`);
+  writeFileSync(path, stacks);
+  return { ...report, problems: [...problems, `thread stacks: ${path}`] };
+}
 
 export function printFile({ file, passed, failed, seconds, cpuS, problems }: TestFileReport): void {
   const sum = `${passed} passed${failed > 0 ? `, ${failed} failed` : ''}`;
@@ -36,8 +46,9 @@ export function printSummary(
   flags: readonly string[],
 ): boolean {
   const failures = reports.filter(({ problems }) => problems.length > 0);
-  for (const { file, output } of failures) {
-    const shown = withSourceLocations(output.trimEnd());
+  for (const { file, output, stacks } of failures) {
+    // The stacks are printed too, because only the output remains of a run on a hosted machine.
+    const shown = `${withSourceLocations(output.trimEnd())}\n\n${stacks}`.trimEnd();
     console.log(`\n--- output of ${nameOf(file)}\n${shown}\n--- end of ${nameOf(file)}`);
   }
   printSlowest(reports);

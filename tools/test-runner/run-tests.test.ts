@@ -24,8 +24,8 @@ function run(...args: string[]): Promise<Run> {
   return new Promise((resolve) => {
     const child = spawn(process.execPath, [runner, ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
-      // In the long run, files would not share a process.
-      env: { ...process.env, LONG: undefined },
+      // In the long run, files would not share a process. Without a PATH, the runner does not start gdb.
+      env: { ...process.env, LONG: undefined, PATH: fixtures },
     });
     let output = '';
     child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
@@ -81,6 +81,7 @@ const reasons: readonly (readonly [fixture: string, says: RegExp])[] = [
     'failing-assertion',
     /1 passed, 1 failed.*test "compares" .*one are three.*\n +again: .*SEED=5 node .*\n +again: .*node /s,
   ],
+  ['late-children', /test "blocks on a child" .* ETIMEDOUT/],
   ['fails-to-load', /crashed while loading: Error: no such page/],
   ['exit-code', /crashed: exit code 7 although every test passed/],
 ];

@@ -25,7 +25,7 @@ import {
   RELEASED_PROGRAMS,
   testsOfChanges,
 } from './choose-files.ts';
-import { printFile, printSummary } from './report.ts';
+import { printFile, printSummary, saveStacks } from './report.ts';
 import { runTestFiles, type TestFileReport } from './test-file.ts';
 
 const DIST = fileURLToPath(new URL('../..', import.meta.url));
@@ -84,7 +84,7 @@ process.exitCode = printSummary(done, limitFlags) ? 0 : 1;
 async function runWaitingGroups(): Promise<void> {
   for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
     const cpuSMax = RELEASED_PROGRAMS.test(group[0]) ? Infinity : limits.cpuSMax;
-    const reports = await runTestFiles(group, { ...limits, cpuSMax });
+    const reports = (await runTestFiles(group, { ...limits, cpuSMax })).map(saveStacks);
     if (reports.length < group.length) waiting.unshift(group.slice(reports.length));
     done.push(...reports);
     reports.forEach(printFile);

@@ -3,15 +3,18 @@
  * file does or leaves running.
  *
  * A file has no time limit as long as it makes progress, which means sending an event or printing output. A
- * file that is silent for `deadlineS` seconds (longer on a busy machine) is asked for its active resources,
- * and then killed. After its last test, printing no longer counts, and the limit is at most LINGER_MS_MAX.
+ * file that is silent for `deadlineS` seconds (longer on a busy machine) has its stacks recorded, is asked
+ * for its active resources, and is then killed. After its last test, printing no longer counts, and the limit
+ * is at most LINGER_MS_MAX.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { extname } from 'node:path';
+import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { LoadAwareDeadline } from '../../shared-memory/testing/load-aware-deadline.ts';
+import { TIMEOUT_FD, watchTimeouts } from './child-timeouts.ts';
 import {
   EVENT_FD,
   LIST_RESOURCES_SIGNAL,
@@ -19,6 +22,7 @@ import {
   parseEvents,
   type TestEvent,
 } from './test-events.ts';
+import { type RunningProcess, runningProcesses, threadStacks } from './thread-stacks.ts';
 
 export interface Limits {
   /** How long a file may be silent. */
@@ -54,6 +58,8 @@ export interface TestFileReport extends Verdict {
   /** The files that ran earlier in the same process. */
   readonly earlierFiles: readonly string[];
   readonly output: string;
+  /** The stacks of the processes that were late, or an empty string. */
+  readonly stacks: string;
 }
 
 /** How long a process may stay alive after its last test, while its threads and sockets shut down. */
@@ -86,12 +92,21 @@ export async function runTestFiles(
     // No test connects to another machine, and parsing extra certificates triples Node's startup time.
     env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined },
     detached: true,
-    stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
+    stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe'],
   });
   running.add(child);
+  const stacksByFile = files.map((): Promise<string>[] => []);
+  const record = async (processes: readonly RunningProcess[]): Promise<void> => {
+    const stacks = threadStacks(processes);
+    stacksByFile[events().split(NEXT_FILE).length - 1].push(stacks);
+    await stacks;
+  };
+  watchTimeouts(child.stdio[TIMEOUT_FD] as Duplex, child.pid ?? 0, record);
   let isStuck = false;
-  const watchdog = new LoadAwareDeadline(deadlineMs, () => {
+  const watchdog = new LoadAwareDeadline(deadlineMs, async () => {
     isStuck = true;
+    // The session also includes processes whose parent has exited, which may hold a pipe open.
+    await record(runningProcesses().filter(({ session }) => session === child.pid));
     child.kill(LIST_RESOURCES_SIGNAL);
     setTimeout(killGroup, Math.min(ANSWER_MS_MAX, deadlineMs), child).unref();
   });
@@ -114,6 +129,7 @@ export async function runTestFiles(
 
   const eventsByFile = events().split(NEXT_FILE);
   const outputs = output().split(NEXT_FILE);
+  const stacks = await Promise.all(stacksByFile.map((texts) => Promise.all(texts)));
   return eventsByFile.map((text, i) => {
     const isLast = i === eventsByFile.length - 1;
     const end = isLast ? { code, signal, isStuck } : { code: 0, signal: null, isStuck: false };
@@ -122,6 +138,7 @@ export async function runTestFiles(
       file: files[i],
       earlierFiles: files.slice(0, i),
       output: outputs.at(i - eventsByFile.length) ?? '',
+      stacks: stacks[i].join(''),
     };
   });
 }

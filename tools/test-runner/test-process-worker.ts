@@ -2,7 +2,7 @@
  * The entry point of a test process. It loads test files in turn and runs their suites. The next file starts
  * once the event loop is empty. If a file has set the exit code, as a failed test does, the process exits.
  *
- *     node test-process-worker.js /abs/path/of/x.test.js … 3>events
+ *     node test-process-worker.js /abs/path/of/x.test.js … 3>events 4<>timeouts
  *
  * uvu's own results are not enough: it ignores a suite without a `.run()` call, and swallows errors thrown
  * by hooks. So the stand-in that run-tests.ts installs gives test files a wrapper, which reports events.
@@ -19,6 +19,7 @@ import { isNativeError } from 'node:util/types';
 import type { Callback, Test } from 'uvu';
 import { IS_LONG, SEED } from '../../shared-memory/testing/amounts.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
+import { reportTimeouts } from './child-timeouts.ts';
 import { samplePartsOf } from './choose-files.ts';
 import { emitEvent, LIST_RESOURCES_SIGNAL, NEXT_FILE } from './test-events.ts';
 import { TestSample } from './test-sample.ts';
@@ -42,6 +43,7 @@ const TICKS_PER_SECOND = 100;
 const MAPPED_BYTES_MAX = 2 ** 30;
 
 if (!IS_LONG) tuneCompiler();
+reportTimeouts();
 
 // uvu reads UVU_DEFER once, on load, and then starts no test until exec() is called.
 Object.assign(globalThis, { UVU_DEFER: 1, observeUvu: observed });
