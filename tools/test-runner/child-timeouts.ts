@@ -10,36 +10,30 @@ import { syncBuiltinESMExports } from 'node:module';
 import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { promisify } from 'node:util';
+import { clearTimeout, setTimeout, type Timer } from '../../shared-memory/real-time.ts';
 import { TIMEOUT_CHANNEL } from '../../shared-memory/testing/within.ts';
-import { type RunningProcess, runningProcesses } from './thread-stacks.ts';
 
 type Message =
-  /** A call has the `timeout` option. A synchronous call does not know its child's `pid`. */
-  | {
-      readonly type: 'Set';
-      readonly id: number;
-      readonly ms: number;
-      readonly pid: number | undefined;
-    }
-  | { readonly type: 'Cleared'; readonly id: number }
-  /** `within()` has timed out. The test process blocks until the runner replies with one byte. */
+  /** A synchronous call begins, and is late after `ms` milliseconds. */
+  | { readonly type: 'Blocked'; readonly ms: number }
+  | { readonly type: 'Returned' }
+  /** Any other timeout has expired. The test process blocks until the runner replies with one byte. */
   | { readonly type: 'Expired' };
 
 type Call = (...args: unknown[]) => unknown;
 
 export const TIMEOUT_FD = 4;
 
-/** Stacks are recorded after this share of a timeout, so that gdb has time to attach on a busy machine. */
-const RECORD_AT = 3 / 4;
+/** Nothing can delay the kill in a synchronous call, so its timeout is extended to leave time for gdb. */
+const SYNC_TIMEOUT_FACTOR = 1.5;
 /** `exec()` is missing because it calls the exported `execFile()`. */
 const ASYNC_CALLS = ['spawn', 'fork', 'execFile'] as const;
 const SYNC_CALLS = ['spawnSync', 'execFileSync', 'execSync'] as const;
 
 // Some tests replace the functions of `node:fs`.
 const { readSync, writeSync } = fs;
-let lastId = 0;
 
-/** Makes the main thread of a test process report its timeouts. The calls behave as before. */
+/** Makes the main thread of a test process report its timeouts. */
 export function reportTimeouts(): void {
   const calls = childProcess as unknown as Record<string, Call & { [promisify.custom]?: Call }>;
   for (const name of SYNC_CALLS) calls[name] = watchSync(calls[name]);
@@ -49,35 +43,22 @@ export function reportTimeouts(): void {
     if (promised !== undefined) calls[name][promisify.custom] = watchAsync(promised);
   }
   syncBuiltinESMExports();
-  subscribe(TIMEOUT_CHANNEL, () => {
-    send({ type: 'Expired' });
-    readSync(TIMEOUT_FD, Buffer.alloc(1));
-  });
+  subscribe(TIMEOUT_CHANNEL, reportExpiry);
 }
 
-/** Reads the reports of the test process `testPid` in the runner, and calls `record` for late children. */
-export function watchTimeouts(
-  pipe: Duplex,
-  testPid: number,
-  record: (children: RunningProcess[]) => Promise<void>,
-): void {
-  const timers = new Map<number, NodeJS.Timeout>();
-  const children = (): RunningProcess[] =>
-    runningProcesses().filter(({ parent }) => parent === testPid);
-  // The child of a synchronous call is the newest.
-  const recordOne = (wanted: number | undefined): Promise<void> =>
-    record(wanted ? children().filter(({ pid }) => pid === wanted) : children().slice(0, 1));
-  pipe.once('close', () => timers.forEach(clearTimeout));
+/** Reads the reports of a test process in the runner, and calls `record` whenever a timeout expires. */
+export function watchTimeouts(pipe: Duplex, record: () => Promise<void>): void {
+  let timer: Timer | undefined;
+  pipe.once('close', () => clearTimeout(timer));
   createInterface(pipe)
     // The reply fails if the test process has been killed, which the runner reports by itself.
     .on('error', () => {})
     .on('line', async (line) => {
       const message = JSON.parse(line) as Message;
-      if (message.type === 'Set') {
-        timers.set(message.id, setTimeout(recordOne, message.ms * RECORD_AT, message.pid).unref());
-      } else if (message.type === 'Cleared') clearTimeout(timers.get(message.id));
+      if (message.type === 'Blocked') timer = setTimeout(record, message.ms).unref();
+      else if (message.type === 'Returned') clearTimeout(timer);
       else {
-        await record(children());
+        await record();
         if (pipe.writable) pipe.write('\n');
       }
     });
@@ -85,32 +66,38 @@ export function watchTimeouts(
 
 function watchSync(call: Call): Call {
   return (...args) => {
-    const clear = reportTimeout(args, undefined);
+    const options = args.find(hasTimeout);
+    if (options === undefined) return call(...args);
+    const extended = { ...options, timeout: Math.ceil(options.timeout * SYNC_TIMEOUT_FACTOR) };
+    send({ type: 'Blocked', ms: options.timeout });
     try {
-      return call(...args);
+      return call(...args.with(args.indexOf(options), extended));
     } finally {
-      clear?.();
+      send({ type: 'Returned' });
     }
   };
 }
 
 function watchAsync(call: Call): Call {
   return (...args) => {
+    const options = args.find(hasTimeout);
+    if (options === undefined) return call(...args);
+    // Set this timer BEFORE Node sets its own. Timers of equal duration fire in that order.
+    const timer = setTimeout(reportExpiry, options.timeout).unref();
     const result = call(...args) as ChildProcess | { readonly child?: ChildProcess };
     const child = result instanceof ChildProcess ? result : result.child;
-    const clear = child?.pid === undefined ? undefined : reportTimeout(args, child.pid);
-    if (clear !== undefined) child?.once('exit', clear);
+    child?.once('close', () => clearTimeout(timer));
     return result;
   };
 }
 
-/** Reports the `timeout` option among the arguments, if any, and returns a function that clears it. */
-function reportTimeout(args: unknown[], pid: number | undefined): (() => void) | undefined {
-  const ms = args.map((arg) => (arg as { timeout?: number } | undefined)?.timeout).find(Boolean);
-  if (ms === undefined) return undefined;
-  const id = ++lastId;
-  send({ type: 'Set', id, ms, pid });
-  return () => send({ type: 'Cleared', id });
+function hasTimeout(arg: unknown): arg is { readonly timeout: number } {
+  return ((arg as { timeout?: number } | undefined)?.timeout ?? 0) > 0;
+}
+
+function reportExpiry(): void {
+  send({ type: 'Expired' });
+  readSync(TIMEOUT_FD, Buffer.alloc(1));
 }
 
 function send(message: Message): void {

@@ -22,7 +22,7 @@ import {
   parseEvents,
   type TestEvent,
 } from './test-events.ts';
-import { type RunningProcess, runningProcesses, threadStacks } from './thread-stacks.ts';
+import { processesStartedBy, threadStacks } from './thread-stacks.ts';
 
 export interface Limits {
   /** How long a file may be silent. */
@@ -95,19 +95,23 @@ export async function runTestFiles(
     stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe'],
   });
   running.add(child);
+  await once(child, 'spawn');
+  const pid = child.pid as number;
   const stacksByFile = files.map((): Promise<string>[] => []);
-  const record = async (processes: readonly RunningProcess[]): Promise<void> => {
-    const stacks = threadStacks(processes);
+  const record = async (...more: number[]): Promise<void> => {
+    const stacks = threadStacks([...more, ...processesStartedBy(pid)]);
     stacksByFile[events().split(NEXT_FILE).length - 1].push(stacks);
     await stacks;
   };
-  watchTimeouts(child.stdio[TIMEOUT_FD] as Duplex, child.pid ?? 0, record);
+  watchTimeouts(child.stdio[TIMEOUT_FD] as Duplex, record);
   let isStuck = false;
   const watchdog = new LoadAwareDeadline(deadlineMs, async () => {
     isStuck = true;
-    // The session also includes processes whose parent has exited, which may hold a pipe open.
-    await record(runningProcesses().filter(({ session }) => session === child.pid));
+    // Stop the process, so that it cannot continue with the next file while gdb starts.
+    child.kill('SIGSTOP');
+    await record(pid);
     child.kill(LIST_RESOURCES_SIGNAL);
+    child.kill('SIGCONT');
     setTimeout(killGroup, Math.min(ANSWER_MS_MAX, deadlineMs), child).unref();
   });
   let isFinished = false;

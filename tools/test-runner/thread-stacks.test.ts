@@ -1,6 +1,6 @@
-/** Checks that the runner saves the stacks of the processes that time out, and of no others. */
+/** Checks that the runner saves the stacks of the processes that time out. */
 import { execFile, spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -46,10 +46,10 @@ const stacks = suite('thread-stacks');
 const withGdb = onlyIf(CAN_ATTACH, stacks);
 
 withGdb('saves and prints the stacks of the children that time out', async () => {
-  const late = ['1001', '1002', '1004', '1005', '1006'];
+  const late = ['1001', '1002', '1003', '1004', '1005'];
   const { output, saved } = await forLongEnough(
-    2,
-    (seconds) => run('late-children', { CHILD_MS: `${seconds * 1000}` }),
+    1,
+    (seconds) => run('late-children', { SYNC_MS: `${seconds * 1000}` }),
     ({ saved }) => late.every((name) => sleepersIn(saved).includes(name)),
   );
   assert.equal(sleepersIn(saved), late);
@@ -65,9 +65,21 @@ withGdb('saves the stacks of all threads of a test process that hangs', async ()
   assert.match(saved, /^Thread 2 .*\n#0 /m);
 });
 
+onlyIf(existsSync('/proc'), stacks)('stops a late test process while gdb runs', async () => {
+  // Otherwise the process could recover, and the runner would blame the next file.
+  const PATH = temporaryDirectory();
+  const script = `#!/bin/sh
+for arg; do pid=\${arg#--pid=}; done
+until /bin/grep stopped /proc/$pid/status; do /bin/sleep 0.01; done`;
+  writeFileSync(join(PATH, 'gdb'), script, { mode: 0o755 });
+  const { output, saved } = await run('waits-for-ever', { PATH }, '--deadline-s=0.5');
+  assert.match(saved, /^State:\s+T \(stopped\)$/m);
+  assert.match(output, /hung: no progress/);
+});
+
 stacks('reports the timeouts without stacks if gdb is not installed', async () => {
   const { output, temporaryFiles } = await run('late-children', { PATH: temporaryDirectory() });
-  assert.match(output, /not within 1 ms: the exit.*\n2 passed, 3 failed\n$/s);
+  assert.match(output, /not within 1 ms: the exit.*\n1 passed, 4 failed\n$/s);
   assert.not.match(output, 'thread stacks');
   assert.equal(temporaryFiles, []);
 });

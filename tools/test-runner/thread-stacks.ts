@@ -2,16 +2,8 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
-export interface RunningProcess {
-  readonly pid: number;
-  readonly parent: number;
-  readonly session: number;
-  /** When the process started, in clock ticks since boot. */
-  readonly startedAt: number;
-}
-
 /** gdb needs about 1.5 s of CPU time to load Node's symbols for each process. */
-const PROCESSES_MAX = 8;
+const PROCESSES_MAX = 16;
 const GDB_MS_MAX = 120_000;
 const GDB_OUTPUT_BYTES_MAX = 2 ** 24;
 const GDB_ARGS = [
@@ -23,39 +15,41 @@ const GDB_ARGS = [
   '--eval-command=thread apply all -ascending -c backtrace 40',
 ];
 
-/** Returns the machine's processes, newest first. Returns none on other systems than Linux. */
-export function runningProcesses(): RunningProcess[] {
+/**
+ * Returns the running processes that the session leader `leader` has started, directly or not. They include
+ * orphans, which may hold a pipe open.
+ */
+export function processesStartedBy(leader: number): number[] {
   const names = existsSync('/proc/self/stat') ? readdirSync('/proc') : [];
-  const found = names.filter((name) => /^\d+$/.test(name)).map(Number);
-  return found
-    .flatMap((pid) => {
-      // The state is the first field after the parenthesized name (see proc_pid_stat(5)).
-      const fields = procFile(pid, 'stat')
-        .replace(/^.*\) /s, '')
-        .split(' ');
-      if (fields[0] === '' || fields[0] === 'Z') return [];
-      const [parent, session, startedAt] = [1, 3, 19].map((i) => Number(fields[i]));
-      return { pid, parent, session, startedAt };
-    })
-    .sort((a, b) => b.startedAt - a.startedAt || b.pid - a.pid);
+  const pids = names.filter((name) => /^\d+$/.test(name)).map(Number);
+  const all = pids.flatMap((pid) => {
+    // These fields follow the parenthesized name (see proc_pid_stat(5)).
+    const [state, parent, , session] = procFile(pid, 'stat')
+      .replace(/^.*\) /s, '')
+      .split(' ');
+    return state === 'Z' ? [] : { pid, parent: Number(parent), session: Number(session) };
+  });
+  const found = new Set([leader]);
+  for (const ancestor of found) {
+    for (const { pid, parent, session } of all) {
+      if (parent === ancestor || session === ancestor) found.add(pid);
+    }
+  }
+  return [...found].slice(1);
 }
 
 /**
- * Returns the command line and the stacks of each process and of its descendants. Returns an empty string if
- * gdb is not installed. Each process pauses while gdb reads it, and then continues.
+ * Returns the command line and the stacks of each process, or an empty string if gdb is not installed. Each
+ * process pauses while gdb reads it.
  */
-export async function threadStacks(roots: readonly RunningProcess[]): Promise<string> {
-  const all = runningProcesses();
-  const pids = new Set(roots.map(({ pid }) => pid));
-  for (const parent of pids) {
-    for (const child of all) if (child.parent === parent) pids.add(child.pid);
-  }
-  const stacks = await Promise.all([...pids].slice(0, PROCESSES_MAX).map(stacksOf));
-  return stacks.join('');
+export async function threadStacks(pids: readonly number[]): Promise<string> {
+  const stacks = (await Promise.all(pids.slice(0, PROCESSES_MAX).map(stacksOf))).join('');
+  const omitted = pids.slice(PROCESSES_MAX).map((pid) => `omitted ${describe(pid)}\n`);
+  return stacks && stacks + omitted.join('');
 }
 
 function stacksOf(pid: number): Promise<string> {
-  const command = procFile(pid, 'cmdline').replaceAll(/[\0\s]+/g, ' ');
+  const heading = describe(pid);
   const options = {
     // Otherwise gdb may wait for a download of debugging symbols.
     env: { ...process.env, DEBUGINFOD_URLS: '' },
@@ -66,10 +60,13 @@ function stacksOf(pid: number): Promise<string> {
   return new Promise((resolve) => {
     execFile('gdb', [...GDB_ARGS, `--pid=${pid}`], options, (error, stdout, stderr) => {
       // If the system does not allow gdb to attach, its messages say so.
-      const text = `process ${pid}: ${command.trimEnd()}\n${stderr}${stdout}\n`;
-      resolve(error?.code === 'ENOENT' ? '' : text);
+      resolve(error?.code === 'ENOENT' ? '' : `${heading}\n${stderr}${stdout}\n`);
     });
   });
+}
+
+function describe(pid: number): string {
+  return `process ${pid}: ${procFile(pid, 'cmdline').replaceAll(/[\0\s]+/g, ' ')}`.trimEnd();
 }
 
 /** Returns an empty string if the process has exited. */
