@@ -311,17 +311,20 @@ test('a vacuum erases a deleted value, and its property names, from the deltas',
   await store.check();
 });
 
-test('a delta that another process appends after a vacuum does not bring a value back', async () => {
-  const store = await InterimStore.filled(logs, { processes: true });
-  const other = await store.open();
-  const changes = [[-1, { group: 99, text: 'secret' }] as const, ...store.plan(100)];
-  const resume = await stalledInterim(other, changes, 'size');
-  await (await itemsOf(store.tango)).delete(-1);
-  await store.tango.vacuum();
-  await resume();
-  await other.flush();
-  equal(secrets(), 0);
-  await store.check(other);
-});
+// The writer notices the vacuum before it appends the first part. After that, only the log can reject it.
+for (const step of ['size', 'part'] as const) {
+  test(`a delta that appends its ${step} after a vacuum does not bring a value back`, async () => {
+    const store = await InterimStore.filled(logs, { processes: true });
+    const other = await store.open();
+    const changes = [[-1, { group: 99, text: 'secret' }] as const, ...store.plan(100)];
+    const resume = await stalledInterim(other, changes, step);
+    await (await itemsOf(store.tango)).delete(-1);
+    await store.tango.vacuum();
+    await resume();
+    await other.flush();
+    equal(secrets(), 0);
+    await store.check(other);
+  });
+}
 
 test.run();
