@@ -34,7 +34,7 @@ const test = logs.suite(`the backlog of a store with cacheBytes, SEED=${SEED}`);
 const SUPPORT = import.meta.url.replace('backlog.test', 'interim-store');
 const BLOCK = new URL('../../../shared-memory/testing/block.js', import.meta.url).href;
 /** No turn of a stalled checkpoint expires during a test. */
-const SHARED = { processes: true, sessionTimeoutMs: 120_000 };
+const SHARED = { processes: true, sessionTimeoutMs: 3_600_000 };
 const ITEM = { group: 1, text: 'late' };
 
 const soon = <T>(result: Promise<T>): Promise<T> => within(20_000, 'the result', result);
