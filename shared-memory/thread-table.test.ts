@@ -45,6 +45,16 @@ threadTable('is a table of free, idle threads in fresh memory', () => {
   }
 });
 
+threadTable('knows the end of the indexes that have ever had a tenant', () => {
+  const table = freshTable();
+  const ends = [table.claimedEnd()];
+  for (const thread of [2, 0, 3]) {
+    table.release(table.claim(thread, THREADS));
+    ends.push(table.claimedEnd());
+  }
+  assert.equal(ends, [0, 3, 3, 4]);
+});
+
 threadTable('gives each claimer an index of its own, within the range it asked for', () => {
   const table = freshTable();
   assert.is(table.claim(2, 4), 2);

@@ -37,7 +37,7 @@ class FullDisk {
     const sequencer = { tail: () => 10, trimMark: () => 0, rejectReason: () => 0 };
     const memory = {
       sequencer,
-      threads: { count: 0 },
+      threads: { claimedEnd: () => 0 },
       capabilities: { outlivesProcess: true },
       usage: { reclaimedTo: () => 0 },
     };
