@@ -55,7 +55,7 @@ const LARGER = ', larger map';
 const VARIANTS = {
   [STORED]: ['first query, restart', 'load', 'file'],
   [UNSTORED]: ['first query, restart', 'load', 'file'],
-  [CACHED]: ['first query, restart', 'RSS', ...OF_READS, 'overwrites', OF_KILL],
+  [CACHED]: ['first query, restart', 'RSS', ...OF_READS, ...OF_OVERWRITES, OF_KILL],
   [LARGER]: [...OF_LOAD, ...OF_START],
 };
 type Variant = keyof typeof VARIANTS;
