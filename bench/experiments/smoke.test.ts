@@ -9,15 +9,12 @@ import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
-import { ROOT } from '../../tools/docs/test-pages.ts';
 import {
   type Experiment,
   type ExperimentRun,
   type Result,
   runExperiment,
 } from '../harness/experiment.ts';
-import { objects, STORES } from '../workloads/object-workloads.ts';
-import { rejectionReason } from '../workloads/testing/tiny-trial.ts';
 import { benchCommand } from './bench-command.ts';
 import { experiments, findExperiment } from './experiments.ts';
 
@@ -36,19 +33,12 @@ const SWEPT = new Set([
   'underWay',
 ]);
 
-/** The released results: their columns, by experiment and by name. */
-const RELEASED: Record<string, Record<string, string[]>> = JSON.parse(
-  readFileSync(join(ROOT, 'tools', 'released', 'e32450d-results.json'), 'utf8'),
-);
-/** The stores whose column has another name. */
-const PEER_STORES: Record<string, string> = { 'better-sqlite3': 'sqlite', Redis: 'redis' };
-
-smoke('registers every *.bench.ts file and every released experiment under its name', () => {
+smoke('registers every *.bench.ts file under its name', () => {
   const folder = fileURLToPath(new URL('.', import.meta.url));
   const files = readdirSync(folder, { recursive: true }).map((file) => basename(String(file)));
   const names = files.flatMap((file) => /^(.*)\.bench\.[jt]s$/.exec(file)?.[1] ?? []);
   assert.equal(
-    [...names, ...Object.keys(RELEASED)].filter((name) => findExperiment(name) === undefined),
+    names.filter((name) => findExperiment(name) === undefined),
     [],
   );
 });
@@ -105,28 +95,9 @@ function narrowed(experiment: Experiment): Experiment {
   return { ...experiment, parameters: Object.fromEntries(parameters) };
 }
 
-/** Returns the unit, the limit, the parameters, the details and the peers of a result. */
-function columnsOf({ unit, limit, parameters, details, peers }: Result): string[] {
-  const named = Object.entries({ parameters, details, peers }).flatMap(([field, values = {}]) =>
-    Object.keys(values).map((key) => `${field}.${key}`),
-  );
-  return [`unit=${unit}`, ...(limit === undefined ? [] : ['limit']), ...named];
-}
-
-function isOfMissingPeer(column: string): boolean {
-  const peer = column.replace(/^peers\./, '');
-  const store = PEER_STORES[peer] ?? peer;
-  return STORES.some((one) => one === store) && rejectionReason(objects, { store }) !== undefined;
-}
-
 /** Checks only that the results exist and are in range, because a busy machine must not fail the test. */
 function checkRun({ name, results }: ExperimentRun): void {
   assert.ok(results.length > 0, `${name} has results`);
-  for (const [released, columns] of Object.entries(RELEASED[name] ?? {})) {
-    const found = results.filter((result) => result.name === released).flatMap(columnsOf);
-    const missing = columns.filter((column) => !found.includes(column) && !isOfMissingPeer(column));
-    assert.equal(missing, [], `${name} has the result "${released}" with its released columns`);
-  }
   for (const result of results) {
     const { value, limit = 1, ratio = 1, details = {}, peers = {} } = result;
     assert.ok(result.evidence && result.evidence.busyThreads > 0, JSON.stringify(result));

@@ -3,12 +3,12 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import { CHANGED, IS_LONG, someOf } from '../../shared-memory/testing/amounts.ts';
-import { RELEASED_PAGES, ROOT, testPages } from './test-pages.ts';
+import { ROOT, testPages } from './test-pages.ts';
 
 const { PAGE, PAGES } = process.env;
 /**
  * Each program needs a process, so `npm test` runs only the README's first program and compiles the
- * TypeScript programs. `PAGES=all` runs them all, and `PAGES=unreleased` omits those that a release has.
+ * TypeScript programs. `PAGES=all` runs them all.
  */
 const ALL_PAGES = IS_LONG || (PAGES ?? PAGE ?? CHANGED) !== undefined;
 
@@ -22,11 +22,7 @@ const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8
 testPages(
   docs,
   ['README.md', ...names].filter((path) => path.includes(PAGE ?? '')),
-  {
-    select: (programs, path) =>
-      ALL_PAGES ? programs : someOf(programs, path === 'README.md' ? 1 : 0),
-    runElsewhere: PAGES === 'unreleased' ? RELEASED_PAGES : [],
-  },
+  (programs, path) => (ALL_PAGES ? programs : someOf(programs, path === 'README.md' ? 1 : 0)),
 );
 
 docs.run();

@@ -9,7 +9,7 @@ const PAGE = `# Page
 <!-- const users = await tango.map('users');
      await users.set(1, 'ann');
      // more -->
-\`\`\`js endless node-99.1
+\`\`\`js endless
 console.log(users.get(1)); // ann
 throw new Error();
 \`\`\`
@@ -35,9 +35,9 @@ programs('are extracted from js and ts fences, with their hidden setup code', ()
   assert.is(second.text.trim(), PAGE.slice(PAGE.indexOf('// tasks.ts'), -4).trim());
 });
 
-programs('are not run if another program loads them or Node is too old', () => {
-  const [late, tasks] = programsOf(PAGE);
-  assert.equal(runnable([late, tasks]), [tasks]);
+programs('are not run if another program loads them', () => {
+  const [first, tasks] = programsOf(PAGE);
+  assert.equal(runnable([first, tasks]), [first, tasks]);
   const main = { ...tasks, name: 'main.ts', text: "new URL('./tasks.js', import.meta.url)" };
   assert.equal(runnable([tasks, main]), [main]);
   assert.equal(runnable([{ ...tasks, name: 'tasks.js' }, main]), [main]);

@@ -21,7 +21,6 @@
  * These marks may follow the language of a fence:
  *
  *  - `endless`: the program never exits, like a server or a change feed.
- *  - `node-22.12`: the program needs at least that version of Node.
  *  - `joined`: fences with this mark and the same first line form one program.
  */
 export interface Program {
@@ -35,8 +34,6 @@ export interface Program {
   readonly claims: readonly string[];
   /** If true, the test kills the program once it has printed all its claims. */
   readonly isEndless: boolean;
-  /** The oldest version of Node that runs the program, such as `22.12`. */
-  readonly since: string;
 }
 
 /** Matches a claim in the setup code. */
@@ -79,19 +76,16 @@ export function programsOf(page: string): Program[] {
       text: `${preambleOf(setup, body)}${'\n'.repeat(line)}${body}`,
       claims,
       isEndless: marks.includes(' endless'),
-      since: /(?<= node-)[\d.]+/.exec(marks)?.[0] ?? '0',
     });
   }
   return programs;
 }
 
-/** Returns the programs that no other program loads, and that this version of Node supports. */
+/** Returns the programs that no other program loads. */
 export function runnable(programs: readonly Program[]): Program[] {
   const isLoaded = ({ name }: Program): boolean =>
     programs.some(({ text }) => text.includes(`'./${name.replace(/\.[cm]?[jt]s$/, '')}.`));
-  const needsNewerNode = ({ since }: Program): boolean =>
-    since.localeCompare(process.versions.node, undefined, { numeric: true }) > 0;
-  return programs.filter((program) => !isLoaded(program) && !needsNewerNode(program));
+  return programs.filter((program) => !isLoaded(program));
 }
 
 /** Returns the imports and the setup code of a program, as a single line. */

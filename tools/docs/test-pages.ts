@@ -1,7 +1,7 @@
 /** Tests that the programs of Markdown pages compile, run and print what they claim. See programs.ts. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -13,7 +13,6 @@ import { ETCD_VERSION, EtcdCluster } from '../../runtime/cluster/testing/etcd-cl
 import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { within } from '../../shared-memory/testing/within.ts';
 import { findRoot } from '../tidy/source-tree.ts';
-import { identityOf } from './program-identity.ts';
 import {
   needsEtcd,
   onThisMachine,
@@ -27,40 +26,19 @@ const here = dirname(fileURLToPath(import.meta.url));
 export const ROOT = findRoot(here);
 const require = createRequire(import.meta.url);
 
-/** The pages of tools/released/ whose programs each run in a process of their own. */
-export const RELEASED_PAGES = readdirSync(join(ROOT, 'tools/released'))
-  .filter((name) => /(?<!README|-api)\.md$/.test(name))
-  .map((name) => `tools/released/${name}`);
-
-interface PageOptions {
-  /** Selects the programs of a page that are run. */
-  readonly select?: (programs: readonly Program[], path: string) => readonly Program[];
-  /** Pages whose programs another test file runs. Equal programs are only compiled here. */
-  readonly runElsewhere?: readonly string[];
-  /**
-   * Writes extra files for the programs to import. Inside `folder`, each page has a subfolder: the page's
-   * path without `.md`.
-   */
-  readonly addFiles?: (folder: string) => void;
-}
-
 /**
- * Adds a test to `tests` for each selected program of the given pages. A program that several pages share
- * runs only once. If etcd is not installed, the test of a program that needs it is skipped.
+ * Adds a test to `tests` for each selected program of the given pages. If etcd is not installed, the test of
+ * a program that needs it is skipped.
  *
  * @param paths The pages, relative to the root of the repository.
+ * @param select Selects the programs of a page that are run.
  */
 export function testPages(
   tests: Test,
   paths: readonly string[],
-  { select = (all) => all, runElsewhere = [], addFiles }: PageOptions,
+  select: (programs: readonly Program[], path: string) => readonly Program[],
 ): void {
   const pages = paths.map(readPage);
-  const tested = new Set(
-    runElsewhere
-      .map(readPage)
-      .flatMap(({ programs }) => runnable(programs).map((one) => identityOf(one, programs))),
-  );
   /** Holds the program files. It is inside the package, so that `import 'tangolog'` resolves. */
   const files = mkdtempSync(join(here, 'pages-'));
   /** Holds the working directories of the programs. */
@@ -76,7 +54,6 @@ export function testPages(
         writeFileSync(join(files, folder, program.name), text);
       }
     }
-    addFiles?.(files);
   });
 
   // This test comes first, because the others run the compiled files.
@@ -90,9 +67,6 @@ export function testPages(
 
   for (const { path, folder, programs } of pages) {
     for (const program of select(runnable(programs), path)) {
-      const identity = identityOf(program, programs);
-      if (tested.has(identity)) continue;
-      tested.add(identity);
       const canRun = !needsEtcd(program) || ETCD_VERSION !== undefined;
       onlyIf(canRun, tests)(`${path}:${program.line}`, async () => {
         await run(join(files, folder), mkdtempSync(join(scratch, 'run-')), program);

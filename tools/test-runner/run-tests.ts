@@ -18,13 +18,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
 import { changedModules } from '../../shared-memory/testing/changed-modules.ts';
-import {
-  findTestFiles,
-  groupFiles,
-  isSlow,
-  RELEASED_PROGRAMS,
-  testsOfChanges,
-} from './choose-files.ts';
+import { findTestFiles, groupFiles, isSlow, testsOfChanges } from './choose-files.ts';
 import { printFile, printSummary, saveStacks } from './report.ts';
 import { runTestFiles, type TestFileReport } from './test-file.ts';
 
@@ -83,8 +77,7 @@ process.exitCode = printSummary(done, limitFlags) ? 0 : 1;
 
 async function runWaitingGroups(): Promise<void> {
   for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
-    const cpuSMax = RELEASED_PROGRAMS.test(group[0]) ? Infinity : limits.cpuSMax;
-    const reports = (await runTestFiles(group, { ...limits, cpuSMax })).map(saveStacks);
+    const reports = (await runTestFiles(group, limits)).map(saveStacks);
     if (reports.length < group.length) waiting.unshift(group.slice(reports.length));
     done.push(...reports);
     reports.forEach(printFile);

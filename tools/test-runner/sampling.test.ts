@@ -71,8 +71,8 @@ sampling('SAMPLE runs a test of a listed file with every seed, and the hooks of 
   }
 });
 
-sampling('SAMPLE runs every released program', () => {
-  assert.equal(recorded('released', TEST_PER_LETTER, { SAMPLE: '3' }), LETTERS);
+sampling('SAMPLE runs every test of a stored format', () => {
+  assert.equal(recorded('formats', TEST_PER_LETTER, { SAMPLE: '3' }), LETTERS);
 });
 
 sampling.run();

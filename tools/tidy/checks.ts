@@ -21,9 +21,8 @@ const TEXT_RULES: readonly TextRule[] = [
     problem: 'Finish the work, and remove the marker.',
   },
   {
-    // The excluded files have released texts or result names, which cannot be reworded.
-    paths:
-      /^(?!tools\/released\/|bench\/experiments\/(?:faults\/waits|objects\/dashboard|smoke)\.)/,
+    // The excluded files have result names, which cannot be reworded.
+    paths: /^(?!bench\/experiments\/(?:faults\/waits|objects\/dashboard)\.)/,
     pattern: /(?<!")\b(?:(?:no|any|some|every)body|who(?:ever)|those[\s*/]+who|who[\s*/]+asks)\b/gi,
     problem: 'Name the thread, process or caller that is meant.',
   },

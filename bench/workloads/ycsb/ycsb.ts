@@ -62,8 +62,6 @@ const workload = builtIn('ycsb', {
   },
   settings(knobs) {
     const kinds = sharesOf(withProperties(knobs)).map(({ kind }) => kind);
-    // The released results of workload C have the column `update_count`.
-    if (knobs.mix === 'c') kinds.push('update');
     return {
       ...storeSettings(knobs.store),
       attach: true,
