@@ -15,7 +15,7 @@ import { READ_FLAGS } from '../files/side-files.ts';
  */
 export type DirectoryUse = 'open' | 'backup' | 'import' | 'join' | 'migrate';
 
-/** Earlier versions write neither `pidNamespace`, `threadId` nor `use`. */
+/** Every field is absent if the lock file is missing, empty or damaged. */
 export interface DirectoryHolder {
   readonly pid?: number;
   readonly host?: string;
@@ -56,7 +56,7 @@ export function lockedError(holder: DirectoryHolder, directory: string): TangoEr
   const known = Object.entries({ holder: thread, directory, pid, host, since });
   const details = known.filter(([, value]) => value).map(([name, value]) => `${name}=${value}`);
   const text = `the directory of a log is ${stateOf(holder, isOwn)}: ${details.join(' ')}`;
-  const isOpen = pid !== undefined && !isOwn && (holder.use ?? 'open') === 'open';
+  const isOpen = pid !== undefined && !isOwn && holder.use === 'open';
   const remedy = isOpen ? '; to share it, open it with `processes: true` in every process' : '';
   return new TangoError('ERR_LOCKED', text + remedy);
 }
@@ -108,7 +108,7 @@ export function sharedError(
 }
 
 /** Returns the value of DirectoryHolder.machine for this process. */
-export function machine(): string {
+function machine(): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
   } catch {
@@ -134,7 +134,7 @@ function threadOf(holder: DirectoryHolder): string | undefined {
 
 function isThisProcess(holder: DirectoryHolder): boolean {
   const own = thisProcess();
-  const { pid, host, pidNamespace = own.pidNamespace } = holder;
+  const { pid, host, pidNamespace } = holder;
   const isHere = host === own.host && holder.machine === own.machine;
   return isHere && pid === own.pid && pidNamespace === own.pidNamespace;
 }

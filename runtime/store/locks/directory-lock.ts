@@ -7,17 +7,12 @@
  *
  * Of the processes that share a store, only the first holds `lock` while it opens the store, and one that
  * migrates it. If the disk is too full for that file, an existing store is locked without it.
- *
- * Earlier versions of tangolog lock the directory by creating a folder named `lock`. The file of that name
- * prevents them from doing so. If such a version holds the folder, locking fails (isFolderLock()).
  */
 
 import {
-  closeSync,
   fstatSync,
   ftruncateSync,
   lstatSync,
-  openSync,
   readdirSync,
   realpathSync,
   rmdirSync,
@@ -26,19 +21,15 @@ import {
   unlinkSync,
   writeSync,
 } from 'node:fs';
-import { connect } from 'node:net';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { TangoError } from '../../../common/tango-error.ts';
-import { setTimeout } from '../../../shared-memory/real-time.ts';
-import { type FileIdentity, isSameFile, modifiedMs, unlessMissing } from '../files/disk-folder.ts';
+import { type FileIdentity, isSameFile, unlessMissing } from '../files/disk-folder.ts';
 import { isFull, STORE_NAME } from '../files/file-system.ts';
 import { adoptFile, removeUnusable, WRITE_FLAGS } from '../files/side-files.ts';
 import {
   busyError,
-  type DirectoryHolder,
   type DirectoryUse,
   lockedError,
-  machine,
   readHolder,
   thisThread,
 } from './directory-holder.ts';
@@ -51,23 +42,23 @@ export const LOCK_NAME = 'lock';
 const TRIES_MAX = 10;
 /** How many times to read a locked file, 1 ms apart, while waiting for its new holder to identify itself. */
 const NAME_READS_MAX = 500;
+/** The files of a lock folder that are safe to delete: its holder's, and the files of file managers. */
+const REMOVABLE = /^([\da-f]{12}(\.json)?|\.DS_Store|\._.*|\.directory|Thumbs\.db|desktop\.ini)$/i;
 
 /**
  * Locks a directory. The lock does not keep the process alive, and is released when its thread exits.
  *
  * Rejects with ERR_LOCKED, naming the holder, with ERR_DISK_FULL, or with ERR_UNSUPPORTED if file locks are
- * unavailable. It does not wait for the holder to release the lock. If the holder is an earlier version and
- * does not respond, it waits for up to `quietMs`, after which that holder counts as dead.
+ * unavailable. It does not wait for the holder to release the lock.
  */
 export function lockDirectory(
   directory: string,
   use: DirectoryUse = 'open',
-  quietMs = QUIET_MS,
 ): Promise<DirectoryLock> {
   return withRetries(directory, async () => {
     const path = realpathSync(directory);
     try {
-      return await acquire(path, use, quietMs);
+      return await acquire(path, use);
     } catch (error) {
       if (!isFull(error as Error)) throw error;
       return acquireWithoutFile(path, use, error);
@@ -94,12 +85,11 @@ export async function tryJoinDirectory(directory: string): Promise<DirectoryLock
  * that share the store do not count (see listProcesses()). Rejects with ERR_INVALID_ARGUMENT if the directory
  * cannot be read.
  */
-export function holderOf(directory: string, quietMs = QUIET_MS) {
+export function holderOf(directory: string) {
   const lock = join(directory, LOCK_NAME);
-  return withRetries(directory, async () => {
-    if (!isLingering(lock) && isFolderLock(lock)) return folderHolder(lock, quietMs);
-    return (await isLocked(join(directory, STORE_NAME))) ? readHolder(lock) : undefined;
-  });
+  return withRetries(directory, async () =>
+    (await isLocked(join(directory, STORE_NAME))) ? readHolder(lock) : undefined,
+  );
 }
 
 /** Retries after system errors, because another process may be releasing the lock and deleting its files. */
@@ -199,20 +189,13 @@ export class DirectoryLock {
   }
 }
 
-async function acquire(
-  directory: string,
-  use: DirectoryUse,
-  quietMs: number,
-): Promise<DirectoryLock> {
+async function acquire(directory: string, use: DirectoryUse): Promise<DirectoryLock> {
   const path = join(directory, LOCK_NAME);
   for (let checks = 1; isLingering(path); checks++) {
     if (checks === NAME_READS_MAX) throw busyError({}, directory);
     await sleepOneMs();
   }
-  if (isFolderLock(path)) {
-    const holder = await removeDeadFolder(path, quietMs);
-    if (holder !== undefined) throw lockedError(holder, directory);
-  }
+  if (lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) removeLockFolder(path);
   const file = await openFile(path, WRITE_FLAGS).catch((error: unknown) => {
     removeUnusable(path, error);
     return openFile(path, WRITE_FLAGS);
@@ -293,94 +276,12 @@ function tryClearAndLock(file: OpenFile): boolean {
   return tryLock(file);
 }
 
-const POLL_MS = 200;
-/**
- * An unreachable holder counts as dead if it does not touch its file for this long. The time allows for
- * timers that are delayed by disk I/O or garbage collection.
- */
-const QUIET_MS = 10_000;
-const HOLDER = /^[\da-f]{12}\.json$/;
-/** The files that are safe to delete: a holder's own, and those that file managers leave in any folder. */
-const REMOVABLE = /^([\da-f]{12}(\.json)?|\.DS_Store|\._.*|\.directory|Thumbs\.db|desktop\.ini)$/i;
-
-/**
- * Detects the directory lock of earlier versions of tangolog, which may still be running. They create `lock`
- * as a folder:
- *
- *     lock/ID.json   identifies the holder, who touches the file every second
- *     lock/ID        a socket on which the holder listens
- *
- * The kernel accepts connections on the socket while the holder is alive, even if its event loop is
- * blocked. If the socket is unreachable, as from another machine, the holder is dead once it stops touching
- * its file.
- */
-function isFolderLock(lock: string): boolean {
-  return lstatSync(lock, { throwIfNoEntry: false })?.isDirectory() === true;
-}
-
-/** Resolves to the live process that holds the folder lock, or to undefined if there is none. */
-async function folderHolder(
-  lock: string,
-  quietMs: number,
-  names = readdirSync(lock),
-): Promise<DirectoryHolder | undefined> {
-  const file = names.find((name) => HOLDER.test(name));
-  if (file === undefined) return undefined;
-  const path = join(lock, file);
-  const holder = readHolder(path);
-  const errorCode = await probeSocket(lock, basename(file, '.json'));
-  // EAGAIN means that the holder is alive, but its listen backlog is full.
-  if (errorCode === undefined || errorCode === 'EAGAIN') return holder;
-  if (errorCode === 'ECONNREFUSED' && holder.machine === machine()) return undefined;
-  return (await isTouched(path, quietMs)) ? holder : undefined;
-}
-
-/**
- * Removes a dead holder's folder, or resolves to the live holder. It deletes only the files that it listed at
- * the start. Each holder's file names are unique, so a new holder's files are never deleted.
- */
-async function removeDeadFolder(lock: string, quietMs: number) {
-  // List BEFORE checking the holder, because a new holder's files may appear afterwards.
+/** If a process of an early version was killed, `lock` may be a folder. */
+function removeLockFolder(lock: string): void {
   const names = readdirSync(lock);
-  const holder = await folderHolder(lock, quietMs, names);
-  if (holder !== undefined) return holder;
   const foreign = names.find((name) => !REMOVABLE.test(name));
   if (foreign !== undefined)
     throw new Error(`the lock folder has an unknown file: ${join(lock, foreign)}`);
   for (const name of names) rmSync(join(lock, name), { force: true });
   rmdirSync(lock);
-  return undefined;
-}
-
-/** Connects to the holder's socket. Resolves to undefined on success, and to the error code otherwise. */
-async function probeSocket(lock: string, id: string): Promise<string | undefined> {
-  if (process.platform === 'win32') return connectError(`\\\\.\\pipe\\tangolog-${id}`);
-  if (process.platform !== 'linux') return connectError(join(lock, id));
-  // Go through a descriptor, because socket paths are limited to about 100 bytes.
-  const folder = openSync(lock, 'r');
-  try {
-    return await connectError(`/proc/self/fd/${folder}/${id}`);
-  } finally {
-    closeSync(folder);
-  }
-}
-
-function connectError(path: string): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    const socket = connect(path, () => {
-      socket.destroy();
-      resolve(undefined);
-    });
-    socket.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code));
-  });
-}
-
-async function isTouched(path: string, quietMs: number): Promise<boolean> {
-  const touchedMs = modifiedMs(path);
-  // Count polls instead of elapsed time, so that a process that was suspended still polls long enough.
-  for (let leftMs = quietMs; leftMs > 0; leftMs -= POLL_MS) {
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-    if (modifiedMs(path) !== touchedMs) return true;
-  }
-  return false;
 }
