@@ -120,32 +120,11 @@ tangoError('is restored from a structured clone whatever its texts contain', () 
   assert.is(TangoError.from(structuredClone(wrapped)).object, DETAILS.object);
 });
 
-/** Returns a clone of an error of version 0.3.0, whose stack begins with `header`. */
-function earlierClone(header: string, message: string): Error {
-  const first = `TangoError [ERR_TIMEOUT]${header && ' '}${header}${message && ': '}${message}`;
-  const stack = `${first}\n    at a (a.js:1:1)`;
-  return structuredClone(Object.assign(new Error(message), { stack }));
-}
-
-tangoError('is restored from a structured clone of version 0.3.0', () => {
-  const details = { ...DETAILS, object: 'a}: b', key: '100% ü', outcome: 'applied' };
-  for (const message of ['late', '', '%7D: a\n    details: {"position":1}']) {
-    const arrived = TangoError.from(earlierClone(encodeURI(JSON.stringify(details)), message));
-    const expected = { code: 'ERR_TIMEOUT', message, ...details, stack: arrived.stack };
-    assert.equal(arrived.toJSON(), expected);
-    assert.equal(TangoError.from(structuredClone(arrived)).toJSON(), expected);
-    const unknown = withUnknownOutcome(arrived);
-    assert.equal(TangoError.from(structuredClone(unknown)).toJSON(), unknown.toJSON());
-    const { code, outcome } = TangoError.from(earlierClone('', message.slice(0, 4)));
-    assert.equal([code, outcome], ['ERR_TIMEOUT', 'not-applied']);
-  }
-});
-
 tangoError('has an unknown outcome if the details of its clone are unreadable', () => {
-  for (const header of ['%7B%zz%7D', '%7Bno%7D']) {
-    const { code, outcome } = TangoError.from(earlierClone(header, 'late'));
-    assert.equal([code, outcome], ['ERR_TIMEOUT', 'unknown']);
-  }
+  const stack = 'TangoError [ERR_TIMEOUT]: late\n    details: {no}\n    at a (a.js:1:1)';
+  const clone = structuredClone(Object.assign(new Error('late'), { stack }));
+  const { code, outcome } = TangoError.from(clone);
+  assert.equal([code, outcome], ['ERR_TIMEOUT', 'unknown']);
 });
 
 tangoError('round-trips through JSON, except for its cause', () => {

@@ -126,7 +126,7 @@ function chainLines({ ranges, units, earlierRanges, spareUnits, size }: Dashboar
     return `positions ${grouped(from)} ${end}: units ${chains.join(', ')}`;
   });
   const more = earlierRanges === 0 ? '' : `, ${count(earlierRanges, 'earlier range')}`;
-  const log = size === undefined ? '' : `; log size: ${describeSize(size)}`;
+  const log = `; log size: ${describeSize(size)}`;
   return [...lines.reverse(), `${count(spareUnits, 'spare unit')}${more}${log}`];
 }
 

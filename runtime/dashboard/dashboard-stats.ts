@@ -70,8 +70,7 @@ export interface DashboardStats {
   readonly decidedMark: number;
   /** All positions below this mark are durable. Undefined if the log is not on disk. */
   readonly durableMark: number | undefined;
-  /** Absent in the statistics sent by earlier versions. */
-  readonly size?: LogSize;
+  readonly size: LogSize;
   /** The states of the log's positions: a sample of the whole log, and each of the last positions. */
   readonly tape: Tape;
   readonly epoch: number;

@@ -27,14 +27,12 @@ export function readLogSize(memory: LogMemory): LogSize {
 
 /**
  * Returns the fraction of a unit that is in use, if the log has a limit and is not on disk. In any other
- * log, that fraction does not show how full the log is, so this returns the bytes in use. `size` is
- * undefined if `tangolog top` reads from an earlier version, whose logs always have a limit.
+ * log, that fraction does not show how full the log is, so this returns the bytes in use.
  */
 export function unitUsage(
   { chunks, freeChunks }: UnitStats,
-  size: LogSize | undefined,
+  size: LogSize,
 ): { readonly share: number } | { readonly bytes: number } {
-  const hasShare = size === undefined || (size.limit !== undefined && !size.hasWindow);
-  if (hasShare) return { share: 1 - freeChunks / chunks };
+  if (size.limit !== undefined && !size.hasWindow) return { share: 1 - freeChunks / chunks };
   return { bytes: (chunks - freeChunks) * size.chunkBytes };
 }

@@ -79,7 +79,7 @@ function chainsPanel(statistics: DashboardStats): Html {
   const { ranges, earlierRanges, spareUnits, size } = statistics;
   const rows = ranges.map((range) => rangeRow(range, statistics)).reverse();
   const earlier = earlierRanges > 0 ? ` ${count(earlierRanges, 'earlier range')} not shown.` : '';
-  const log = size === undefined ? '' : html`<p>Log size: ${describeSize(size)}</p>`;
+  const log = html`<p>Log size: ${describeSize(size)}</p>`;
   return html`${log}${rows}<p><small>${count(spareUnits, 'spare unit')}.${earlier}</small></p>`;
 }
 
@@ -108,7 +108,7 @@ ${usageBar(stats, size)}</span>`;
   return html`<p class="chain">${boxes}</p>`;
 }
 
-function usageBar(stats: UnitStats | undefined, size: LogSize | undefined): Html {
+function usageBar(stats: UnitStats | undefined, size: LogSize): Html {
   if (stats === undefined) return html``;
   const usage = unitUsage(stats, size);
   if ('bytes' in usage) return html`<small>${humanise(usage.bytes, 'bytes')} in memory</small>`;

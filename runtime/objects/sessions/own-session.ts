@@ -53,7 +53,6 @@ export class OwnSession {
   /**
    * The session generation: the number of losses that the application has been notified of. A call reads it
    * on entry, and its change is rejected if `losses` is greater by the time of the append.
-   * The name is part of the released type declarations.
    */
   term = 0;
   /** The resources whose `signal` is in use. They are aborted when the session is lost. */

@@ -278,7 +278,7 @@ export function checkListPage(args: ArrayLike<unknown>): JobPage {
   };
 }
 
-/** Never throws, because released programs may pass any value as `offset`. */
+/** Never throws: see JobListOptions.offset. */
 function offsetOf(value: unknown): number {
   const offset = ['number', 'string', 'bigint'].includes(typeof value) ? Number(value) : 0;
   return offset > 0 ? Math.floor(offset) : 0;
