@@ -73,12 +73,8 @@ export type IndexFunction<K, V> = (value: V, key: K) => unknown;
  */
 export type IndexDefinition<K, V> =
   | IndexFunction<K, V>
-  | ({ readonly by: IndexFunction<K, V>; readonly each?: NotSet } & IndexOptions)
+  | ({ readonly by: IndexFunction<K, V> } & IndexOptions)
   | ({ readonly each: (value: V, key: K) => Iterable<unknown> | null | undefined } & IndexOptions);
-
-/** Lets a program that never uses `by` call `each` on every definition that is not a function. */
-// biome-ignore lint/suspicious/noExplicitAny: an optional property of any other type cannot be called
-type NotSet = any;
 
 /** The options of an {@link IndexDefinition} or a {@link FieldIndex}. */
 export interface IndexOptions {

@@ -25,7 +25,7 @@ type EachIndex<K, V> = Extract<IndexDefinition<K, V>, { each: unknown }>;
 
 /** Whether an entry can have several values in the index. */
 export function isEach<K, V>(index: IndexDefinition<K, V>): index is EachIndex<K, V> {
-  return typeof index !== 'function' && index.each !== undefined;
+  return typeof index !== 'function' && (index as EachIndex<K, V>).each !== undefined;
 }
 
 function resultOf<K, V>(

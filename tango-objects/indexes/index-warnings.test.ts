@@ -83,15 +83,13 @@ test('reports no entry that was corrected, and at most 100 entries', async () =>
   assert.match(warnings[99], /object=todos, index=by, key=\[ 'a', 99 \].*further entries/);
 });
 
-test('the type of a definition lets a program call `each`, with or without a check for `by`', () => {
+test('the type of a definition lets a program call `each` after a check', () => {
   type Definition = IndexDefinition<number, string>;
-  const unchecked = (index: Definition): unknown =>
-    typeof index === 'function' ? index('a', 1) : index.each('a', 1);
   const checked = (index: Definition): unknown => {
     if (typeof index === 'function') return index('a', 1);
     return 'each' in index ? index.each('a', 1) : index.by('a', 1);
   };
-  assert.equal(unchecked({ each: (text, key) => [text.length + key] }), [2]);
+  assert.equal(checked({ each: (text, key) => [text.length + key] }), [2]);
   assert.is(checked({ by: (text) => text.length, version: 1 }), 1);
 });
 

@@ -50,7 +50,7 @@ export function portableIndexOf(label: Label): IndexDefinition<unknown, unknown>
 
 /** Returns a checksum of the source text of an index function, and of the `decode` of the map's codec. */
 export function textChecksum<K, V>(index: IndexDefinition<K, V>, decode: unknown): number {
-  const own = typeof index === 'function' ? index : ('by' in index && index.by) || index.each;
+  const own = typeof index === 'function' ? index : isEach(index) ? index.each : index.by;
   const functions = [fieldsOf(index) ? undefined : own, decode].filter((one) => one !== undefined);
   return crc32(functions.map((one) => Function.prototype.toString.call(one)).join('\n'));
 }

@@ -82,7 +82,6 @@ export async function functionIndexes(tango: Tango, options: MapOptions<string, 
 
 type Derived = Parameters<Tango['map']>[1] | Parameters<Tango['sortedMap']>[1];
 export const derived: Derived = { indexes: { city: 'city', key: (_value, key) => key } };
-export const asFunctions = (options: Derived): MapOptions | undefined => options;
 
 export async function main(): Promise<number | undefined> {
   const tango: Tango = await open();
