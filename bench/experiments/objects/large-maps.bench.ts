@@ -67,11 +67,7 @@ export const experiment: Experiment<typeof parameters> = {
   description: 'Loading, restarts, memory, reads and overwrites, compared with lmdb and SQLite.',
   parameters,
   async run(sizes, report) {
-    const contenders = [];
-    for (const contender of findContenders(report)) {
-      if (await hasHistoryBytes(contender.build)) contenders.push(contender);
-      else report.note(`${contender.name} was left out: it has no option historyBytes.`);
-    }
+    const contenders = findContenders(report);
     if (isPeerInstalled('better-sqlite3')) contenders.push({ name: 'sqlite' });
     // A peer has only one kind of map, so it is measured once.
     const ofPeers: Record<string, Results> = {};
@@ -103,22 +99,8 @@ export const experiment: Experiment<typeof parameters> = {
   },
 };
 
-/** False for a build whose `open()` refuses the option with which the records are loaded. */
-async function hasHistoryBytes(build: string | undefined): Promise<boolean> {
-  if (build === undefined || build === TANGOLOG.build) return true;
-  using folder = new TrialFolder(tmpdir());
-  const { open } = (await import(build)) as typeof import('../../../index.ts');
-  try {
-    await (await open({ directory: folder.path, historyBytes: 0 })).close();
-    return true;
-  } catch (error) {
-    if ((error as { code?: string }).code === 'ERR_INVALID_ARGUMENT') return false;
-    throw error;
-  }
-}
-
 async function measure(contender: Contender, sizes: Sizes, wants: Wants): Promise<Results> {
-  // A peer always stores its indexes, and an earlier build may lack the options. They run once for all.
+  // A peer always stores its indexes. Peers and the baseline run once for all variants.
   const isThisBuild = contender.build === TANGOLOG.build;
   const suffixes = isThisBuild ? ['', STORED] : ['', STORED, UNSTORED, CACHED];
   const results = await withLoaded(contender, sizes, (store) =>

@@ -65,7 +65,7 @@ export async function openPackages(options: PackageOptions): Promise<PackageStor
         section: { by: 'section', stored: false },
         file: { each: 'files', stored: false },
       } as const)
-    : indexesFor(tango, { section: 'section', file: { each: 'files' } } as const);
+    : ({ section: 'section', file: { each: 'files' } } as const);
   const map = await (isSorted
     ? tango.sortedMap<string, Package>('packages', { indexes })
     : tango.map<string, Package>('packages', { indexes }));
@@ -75,29 +75,9 @@ export async function openPackages(options: PackageOptions): Promise<PackageStor
     get: (key) => map.get(key)!,
     values: () => map.values(),
     ownersOf: (file) => map.find('file', file),
-    // In earlier builds, keys() has no parameter.
-    ownerKeysOf:
-      map.keys.length > 0
-        ? (file) => [...map.keys({ index: 'file', equals: file })]
-        : (file) => map.find('file', file).map(([key]) => key),
+    ownerKeysOf: (file) => [...map.keys({ index: 'file', equals: file })],
     [Symbol.asyncDispose]: () => tango.close(),
   };
-}
-
-/** Returns the field indexes, or equivalent functions for an earlier build that has no field indexes. */
-export function indexesFor<Fields extends Record<string, string | { each: string }>>(
-  tango: object,
-  fields: Fields,
-): Fields {
-  if ('dropIndex' in tango) return fields;
-  const readerOf = (field: string) => (value: Record<string, unknown>) => value[field];
-  // Still earlier builds have no index versions.
-  const shared = 'vacuum' in tango ? { version: 1 } : undefined;
-  const functions = Object.entries(fields).map(([name, field]) => {
-    if (typeof field !== 'string') return [name, { each: readerOf(field.each), ...shared }];
-    return [name, shared ? { by: readerOf(field), ...shared } : readerOf(field)];
-  });
-  return Object.fromEntries(functions);
 }
 
 /** The part of an lmdb database that this file uses. */

@@ -2,7 +2,6 @@
 import type { Tango, TangoHandle } from '../../../index.ts';
 import { loadPeer } from '../../stores/peer-packages.ts';
 import type { Sqlite } from '../../stores/sqlite.ts';
-import { indexesFor } from './package-stores.ts';
 
 export interface RecordOptions {
   /** The URL of a tangolog build's index.js. If undefined, the store is SQLite. */
@@ -44,8 +43,8 @@ export async function openRecords(options: RecordOptions): Promise<RecordStore> 
   if (build === undefined) return openSqlite(directory);
   const { attach, open } = (await import(build)) as typeof import('../../../index.ts');
   const tango = await (handle ? attach(handle) : open({ directory }));
-  const fields = { section: 'section', time: 'time', depends: { each: 'depends' } } as const;
-  const map = await tango.map<string, Item>('packages', { indexes: indexesFor(tango, fields) });
+  const indexes = { section: 'section', time: 'time', depends: { each: 'depends' } } as const;
+  const map = await tango.map<string, Item>('packages', { indexes });
   return {
     tango,
     put: (batch) => Promise.all(batch.map((item) => map.set(item.name, item))),

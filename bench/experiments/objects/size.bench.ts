@@ -119,10 +119,8 @@ async function measureHistory(contenders: Contender[], sizes: Sizes, report: Rep
     onDisk.add(contender, changed);
     for (const metrics of reopenings) reopened.add(contender, metrics);
     if (build === undefined || !wantsMemory) continue;
-    // An earlier build may not support this option.
-    const historyBytes = contender === TANGOLOG ? 0 : undefined;
     const trial = (signal?: AbortSignal) =>
-      runInNewProcess({ build, historyBytes, signal }, change);
+      runInNewProcess({ build, historyBytes: 0, signal }, change);
     inMemory.add(contender, await tryContender(contender, report, trial));
   }
   onDisk.report(report, 'rssMiB', 'RSS', 'MiB', { place: 'disk' });
