@@ -36,11 +36,10 @@ manual('the install commands and the changelog have the version of the package',
   assert.is(tree.get('CHANGELOG.md')?.match(/^## (?!.* \(unreleased\)$)(.*)/m)?.[1], version);
 });
 
-manual('only the table of formats and the page on early builds name commits', () => {
+manual('only the table of formats names commits', () => {
   const lines = linesWith(COMMIT);
   assert.ok(lines.length > 0);
-  for (const line of lines)
-    assert.match(line, /^docs\/reference\/(?:early-builds\.md:|format\.md: \| \d+ \|)/);
+  for (const line of lines) assert.match(line, /^docs\/reference\/format\.md: \| \d+ \|/);
 });
 
 manual('the manual is short enough to finish', () => {
