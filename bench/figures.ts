@@ -2,10 +2,9 @@
  * `npm run figures` measures docs/reference/figures.md, and updates the tables and the chart of README.md.
  * The page's section "Measuring it yourself" describes the arguments.
  */
-import { mkdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { readMachine } from '../common/text/machine.ts';
 import { count } from '../common/text/numbers.ts';
@@ -25,7 +24,7 @@ export const README = join(ROOT, 'README.md');
 export const CHART = join(ROOT, 'docs', 'figures.svg');
 const USAGE = 'usage: npm run figures -- [--quick] [TITLE OF A SECTION]';
 
-if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   try {
     await main();
   } catch (error) {

@@ -1,8 +1,7 @@
-/** The `tangolog` program. The build writes dist/bench/tangolog.js, which calls runIfMain(). */
-import { realpathSync, writeFileSync } from 'node:fs';
+/** The `tangolog` program. The build writes dist/bench/tangolog.js, which calls main(). */
+import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { Socket } from 'node:net';
-import { fileURLToPath } from 'node:url';
 import { Command, CommanderError } from 'commander';
 import type { BenchOptions } from '../bench/experiments/bench-command.ts';
 import { runCommand } from '../bench/run/run-command.ts';
@@ -22,10 +21,8 @@ A sweep measures every combination of a workload's knobs several times and write
   tangolog bench ./my-workload.mjs  sweeps over the knobs of your own workload
   tangolog bench T5 --out DIR       runs an experiment from the CORFU or Tango paper`;
 
-/** Runs the command line if Node was started with the module at `url`. */
-export async function runIfMain(url: string): Promise<void> {
-  // Compare real paths, because a package manager runs the module through a symbolic link.
-  if (process.argv[1] === undefined || realpathSync(process.argv[1]) !== fileURLToPath(url)) return;
+/** Runs the command line with the arguments of the process. */
+export async function main(): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', onBrokenOutput);
     if ((stream as object) instanceof Socket) continue;

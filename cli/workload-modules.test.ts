@@ -1,8 +1,8 @@
 /** Tests the workloads that users write: the example, the evidence in a result, and mistakes. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { readRun } from '../bench/compare/compare-command.ts';
@@ -15,7 +15,7 @@ import { findRoot } from '../tools/tidy/source-tree.ts';
 import { tangolog } from './tangolog.ts';
 
 const modules = suite('workload modules');
-const EXAMPLE = join(findRoot(dirname(fileURLToPath(import.meta.url))), 'examples/my-workload.mjs');
+const EXAMPLE = join(findRoot(import.meta.dirname), 'examples/my-workload.mjs');
 const folder = join(new TrialFolder(tmpdir()).path, 'with spaces');
 mkdirSync(folder);
 let files = 0;

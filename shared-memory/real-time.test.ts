@@ -1,7 +1,6 @@
 /** Checks that the real timers and clocks are used, whether fakes are installed before or after loading. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { install } from '@sinonjs/fake-timers';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -12,7 +11,7 @@ const DEADLINE_MS = 20_000;
 
 /** A copy of the module, loaded now. */
 async function loadedNow(): Promise<typeof loadedBefore> {
-  const url = new URL(`./real-time${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
+  const url = new URL(`./real-time${extname(import.meta.filename)}`, import.meta.url);
   return import(`${url.href}?loaded=${Math.random()}`);
 }
 

@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -310,10 +309,7 @@ threadTable('gives no index and no incarnation to two threads that claim at once
   const threads = 400;
   const buffer = allocateThreadTable(threads);
   const gate = new SharedArrayBuffer(2 * WORD_BYTES);
-  const module = new URL(
-    `./thread-table${extname(fileURLToPath(import.meta.url))}`,
-    import.meta.url,
-  );
+  const module = new URL(`./thread-table${extname(import.meta.filename)}`, import.meta.url);
   const workerData = { buffer, gate, module: module.href };
   const workers = [1, 2].map(() => new Worker(CLAIMER, { eval: true, workerData }));
   try {

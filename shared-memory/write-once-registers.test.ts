@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -184,7 +183,7 @@ registers('have one winner each when two threads propose at once', async () => {
   const count = 4000;
   const buffer = allocateRegisters(count, 2 * count * 20);
   const gate = new SharedArrayBuffer(2 * WORD_BYTES);
-  const extension = extname(fileURLToPath(import.meta.url));
+  const extension = extname(import.meta.filename);
   const module = new URL(`./write-once-registers${extension}`, import.meta.url).href;
   const proposers = ['anne', 'berta'];
   const workers = proposers.map(

@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ETCD_VERSION } from '../../runtime/cluster/testing/etcd-cluster.ts';
@@ -34,7 +33,7 @@ const SWEPT = new Set([
 ]);
 
 smoke('registers every *.bench.ts file under its name', () => {
-  const folder = fileURLToPath(new URL('.', import.meta.url));
+  const folder = import.meta.dirname;
   const files = readdirSync(folder, { recursive: true }).map((file) => basename(String(file)));
   const names = files.flatMap((file) => /^(.*)\.bench\.[jt]s$/.exec(file)?.[1] ?? []);
   assert.equal(

@@ -1,7 +1,6 @@
 /** Finds the git commit of the running code. */
 import { execFile } from 'node:child_process';
 import { sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 /**
@@ -9,7 +8,7 @@ import { promisify } from 'node:util';
  * such repository or git is not installed.
  */
 export async function commitOfSource(): Promise<{ commit?: string }> {
-  const cwd = fileURLToPath(new URL('.', import.meta.url));
+  const cwd = import.meta.dirname;
   // For an installed package, git would find the application's commit instead of tangolog's.
   if (cwd.split(sep).includes('node_modules')) return {};
   try {

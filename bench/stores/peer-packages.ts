@@ -5,7 +5,6 @@
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 /** Returns the package's module, or undefined if it is not installed. Throws if it fails to load. */
 export function loadPeer(name: string): unknown {
@@ -22,7 +21,7 @@ export function isPeerInstalled(name: string): boolean {
  * ancestor folders, because the compiled file is one level deeper than its source.
  */
 export function peersFolder(): string | undefined {
-  for (let folder = dirname(fileURLToPath(import.meta.url)); ; folder = dirname(folder)) {
+  for (let folder = import.meta.dirname; ; folder = dirname(folder)) {
     const path = join(folder, 'bench', 'peers');
     if (existsSync(join(path, 'package.json'))) return path;
     if (folder === dirname(folder)) return undefined;

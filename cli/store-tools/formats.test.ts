@@ -2,8 +2,7 @@
  * Stores written by earlier versions open with all their contents, and accept changes (formats/README.md).
  */
 import { createReadStream, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -22,7 +21,7 @@ import { SurvivingChanges } from './recover/surviving-changes.ts';
 import { logOf } from './recover/testing/damaged-stores.ts';
 import { verifyStore } from './verify-store.ts';
 
-const FOLDER = join(findRoot(dirname(fileURLToPath(import.meta.url))), 'cli/store-tools/formats');
+const FOLDER = join(findRoot(import.meta.dirname), 'cli/store-tools/formats');
 
 const formats = suite('formats');
 

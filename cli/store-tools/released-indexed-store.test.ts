@@ -4,8 +4,7 @@
  */
 import { deepStrictEqual } from 'node:assert';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -19,7 +18,7 @@ import { verifyStore } from './verify-store.ts';
 type Row = ReturnType<typeof rowOf>;
 type Entry = [key: string, row: Row];
 
-const ROOT = findRoot(dirname(fileURLToPath(import.meta.url)));
+const ROOT = findRoot(import.meta.dirname);
 const FOLDER = join(ROOT, 'cli/store-tools/formats/73559ba4');
 const LOG = brotliDecompressSync(readFileSync(join(FOLDER, 'killed.log.br')));
 const ROWS = 24_000;

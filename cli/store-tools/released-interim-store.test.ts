@@ -4,8 +4,7 @@
  */
 import { deepStrictEqual } from 'node:assert';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -22,7 +21,7 @@ type Entry = [key: string, row: Row];
 type Rows = TangoMap<string, Row> | TangoSortedMap<string, Row>;
 type StoreName = 'killed' | 'backup';
 
-const ROOT = findRoot(dirname(fileURLToPath(import.meta.url)));
+const ROOT = findRoot(import.meta.dirname);
 const FOLDER = join(ROOT, 'cli/store-tools/formats/afcbd622');
 const ROWS = 30_000;
 /** The number of changes in each round: the table, two interim checkpoints, and the end of the log. */

@@ -3,8 +3,7 @@
  * half, named `before` or `after` the checkpoint, and was then killed (formats/README.md).
  */
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -15,7 +14,7 @@ import { open, type Tango } from '../../tango-objects/tango.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { verifyStore } from './verify-store.ts';
 
-const ROOT = findRoot(dirname(fileURLToPath(import.meta.url)));
+const ROOT = findRoot(import.meta.dirname);
 const FOLDER = join(ROOT, 'cli/store-tools/formats/d4e95d9');
 const HALVES = ['before', 'after'];
 const ROWS = 24_000;

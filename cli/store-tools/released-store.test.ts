@@ -3,8 +3,7 @@
  * in the middle of changes, while holding locks, ephemeral nodes or jobs (formats/README.md).
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -15,7 +14,7 @@ import { open, type Tango } from '../../tango-objects/tango.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { exportStore } from './export-store.ts';
 
-const FOLDER = join(findRoot(dirname(fileURLToPath(import.meta.url))), 'cli/store-tools/formats');
+const FOLDER = join(findRoot(import.meta.dirname), 'cli/store-tools/formats');
 /** The values that each store's last process recorded before it was killed. */
 const RECORDED = {
   small: {

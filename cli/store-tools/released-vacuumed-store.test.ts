@@ -4,8 +4,7 @@
  */
 import { deepStrictEqual } from 'node:assert';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -14,7 +13,7 @@ import { open, type Tango } from '../../tango-objects/tango.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { verifyStore } from './verify-store.ts';
 
-const ROOT = findRoot(dirname(fileURLToPath(import.meta.url)));
+const ROOT = findRoot(import.meta.dirname);
 const FOLDER = join(ROOT, 'cli/store-tools/formats');
 const WRITERS = [0, 1];
 const ROWS = 24_000;

@@ -1,7 +1,6 @@
 /** Tests what the shared object contract does not cover for queues: waiting, and threads that die. */
 import { once } from 'node:events';
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -23,7 +22,7 @@ import { TangoQueue } from './tango-queue.ts';
 
 const DEADLINE_MS = 30_000;
 const WORKER = new URL(
-  `../testing/objects/queue-worker${extname(fileURLToPath(import.meta.url))}`,
+  `../testing/objects/queue-worker${extname(import.meta.filename)}`,
   import.meta.url,
 );
 

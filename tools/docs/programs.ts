@@ -101,7 +101,7 @@ function preambleOf(setup: string, body: string): string {
 export function unmetClaim(claims: readonly string[], output: string): string | undefined {
   const lines = output.split('\n');
   return claims.find((claim) => {
-    const parts = claim.split('…').map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
+    const parts = claim.split('…').map(RegExp.escape);
     const whole = new RegExp(`^${parts.join('.*')}$`);
     const at = lines.findIndex((line) => whole.test(line));
     lines.splice(0, at + 1);

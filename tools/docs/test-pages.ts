@@ -5,7 +5,6 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { freePorts } from '../../runtime/cluster/local-etcd.ts';
@@ -22,7 +21,7 @@ import {
   unmetClaim,
 } from './programs.ts';
 
-const here = dirname(fileURLToPath(import.meta.url));
+const here = import.meta.dirname;
 export const ROOT = findRoot(here);
 const require = createRequire(import.meta.url);
 

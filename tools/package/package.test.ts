@@ -10,7 +10,7 @@ import { dirname, join, posix } from 'node:path';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inLongRun, onlyIf, someOf } from '../../shared-memory/testing/amounts.ts';
+import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
 import { importsOf } from '../tidy/source-tree.ts';
 import { installPacked } from './install-packed.ts';
 import { PROGRAMS } from './programs.ts';
@@ -92,12 +92,9 @@ packed('can be imported', async () => {
   assert.is(await run(process.execPath, ['run.mjs']), 'one 42 TangoMap\n');
 });
 
-onlyIf('require_module' in process.features, packed)(
-  'can be required if Node supports require() of ES modules',
-  async () => {
-    assert.is(await run(process.execPath, ['run.cjs']), 'one 42 TangoMap\n');
-  },
-);
+packed('can be required', async () => {
+  assert.is(await run(process.execPath, ['run.cjs']), 'one 42 TangoMap\n');
+});
 
 packed('includes the command line', async () => {
   const { version } = require('tangolog/package.json') as { version: string };

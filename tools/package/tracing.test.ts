@@ -18,14 +18,13 @@ import {
 } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { findRoot, readSourceTree } from '../tidy/source-tree.ts';
 
-const root = findRoot(dirname(fileURLToPath(import.meta.url)));
+const root = findRoot(import.meta.dirname);
 const require = createRequire(import.meta.url);
 const { dependencies } = require('tangolog/package.json') as { dependencies: object };
 /** The folders of dist that a server needs. */

@@ -10,12 +10,11 @@ import fs, { closeSync, existsSync, openSync, readdirSync, renameSync, rmSync } 
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { attach, open, type Tango, type TangoHandle } from 'tangolog';
 import { useTools } from './tools-scenario.ts';
 
-const SELF = fileURLToPath(import.meta.url);
+const SELF = import.meta.filename;
 /** More threads than fit into the backlog of a named pipe. */
 const CROWD = 6;
 

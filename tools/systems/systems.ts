@@ -13,12 +13,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { within } from '../../shared-memory/testing/within.ts';
 import { findRoot } from '../tidy/source-tree.ts';
 
-export const ROOT = findRoot(dirname(fileURLToPath(import.meta.url)));
+export const ROOT = findRoot(import.meta.dirname);
 const RUN_MS_MAX = 100_000;
 
 /** The command that starts Node, and its additional environment. `scratch` is an empty folder. */

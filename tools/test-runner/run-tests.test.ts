@@ -5,13 +5,12 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { basename, extname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { findTestFiles, groupFiles } from './choose-files.ts';
 
-const here = fileURLToPath(new URL('.', import.meta.url));
+const here = import.meta.dirname;
 const fixtures = join(here, 'fixtures');
 const runner = join(here, `run-tests${extname(import.meta.url)}`);
 

@@ -15,7 +15,6 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
-import { isNativeError } from 'node:util/types';
 import type { Callback, Test } from 'uvu';
 import { IS_LONG, SEED } from '../../shared-memory/testing/amounts.ts';
 import { collectGarbage } from '../../tango-objects/testing/support/heap-bytes.ts';
@@ -262,5 +261,5 @@ function asError(thrown: unknown): Error {
 }
 
 function isError(thrown: unknown): thrown is Error {
-  return isNativeError(thrown) || thrown instanceof Error;
+  return Error.isError(thrown) || thrown instanceof Error;
 }

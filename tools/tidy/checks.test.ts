@@ -3,14 +3,13 @@ import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { checkAmbientEffects, checkFiles, checkLinks, checkText } from './checks.ts';
 import { findRoot, importsOf, type SourceTree } from './source-tree.ts';
 
 const checks = suite('tidy checks');
-const ROOT = findRoot(dirname(fileURLToPath(import.meta.url)));
+const ROOT = findRoot(import.meta.dirname);
 
 /** Returns the locations of a check's findings as `path:line`. */
 function found(

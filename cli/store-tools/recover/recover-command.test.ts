@@ -3,7 +3,6 @@ import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -14,7 +13,7 @@ import { tangolog } from '../../tangolog.ts';
 import type { RecoveryReport } from './recovery-report.ts';
 import { type DamagedFile, flipped, garbled, zeroed } from './testing/damaged-stores.ts';
 
-const HERE = fileURLToPath(new URL('.', import.meta.url));
+const HERE = import.meta.dirname;
 const CLI = join(HERE, `../../../bench/tangolog${extname(import.meta.url)}`);
 const REMEDY = 'run `tangolog recover DIR TO`';
 

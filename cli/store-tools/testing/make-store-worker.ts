@@ -8,7 +8,6 @@
  *   node dist/cli/store-tools/testing/make-store-worker.js DIR
  */
 import { spawnSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { TimeSlice } from '../../../runtime/log/time-slices.ts';
 import { TangoRegister } from '../../../tango-objects/register/tango-register.ts';
 import { attach, open, type Tango } from '../../../tango-objects/tango.ts';
@@ -215,7 +214,7 @@ const [, , directory, number] = process.argv;
 if (number !== undefined) void runProcess(directory, Number(number));
 else {
   for (const run of RUNS.keys()) {
-    const args = [fileURLToPath(import.meta.url), directory, `${run}`];
+    const args = [import.meta.filename, directory, `${run}`];
     spawnSync(process.execPath, args, { stdio: 'inherit' });
   }
 }

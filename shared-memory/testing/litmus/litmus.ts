@@ -16,17 +16,13 @@
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { IS_LONG } from '../amounts.ts';
 import { within } from '../within.ts';
 import { GATE_BYTES } from './gate.ts';
 import { type LitmusProgramName, litmusPrograms } from './litmus-programs.ts';
 
-const WORKER = new URL(
-  `./litmus-worker${extname(fileURLToPath(import.meta.url))}`,
-  import.meta.url,
-);
+const WORKER = new URL(`./litmus-worker${extname(import.meta.filename)}`, import.meta.url);
 const BUDGET_MS = IS_LONG ? 1000 : 100;
 const RACES_MIN = 10_000;
 const RUNS_MAX = 40;

@@ -2,8 +2,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, extname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { extname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -17,7 +16,7 @@ import { canPreload, WriteShim } from './write-shim.ts';
 
 const noSpace = withCaseFilter(suite('a disk without any space'));
 const root = temporaryDirectory();
-const here = dirname(fileURLToPath(import.meta.url));
+const here = import.meta.dirname;
 const peers: Peer[] = [];
 
 /** Makes calls fail in every folder named `disk`, while the file `no-writes` or `no-files` exists. */

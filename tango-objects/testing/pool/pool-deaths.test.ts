@@ -7,7 +7,6 @@
 import { spawn } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
@@ -28,7 +27,7 @@ import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 const ABORTS = amount('ABORTS', { short: 4, long: 50 });
 const DEADLINE_MS = 60_000;
 const MIB = 1024 * 1024;
-const EXTENSION = extname(fileURLToPath(import.meta.url));
+const EXTENSION = extname(import.meta.filename);
 const MODULE = new URL(`./pool-tasks${EXTENSION}`, import.meta.url);
 type Tasks = typeof import('./pool-tasks.ts');
 

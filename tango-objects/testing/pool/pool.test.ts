@@ -1,7 +1,6 @@
 /** Tests pools: tasks, their errors, and limits. */
 
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Piscina } from 'piscina';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -21,7 +20,7 @@ import { LINKS, OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 20_000;
 const MIB = 1024 * 1024;
-const MODULE = new URL(`./pool-tasks${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
+const MODULE = new URL(`./pool-tasks${extname(import.meta.filename)}`, import.meta.url);
 type Tasks = typeof import('./pool-tasks.ts');
 
 const TASKS = IS_LONG ? 1000 : 200;

@@ -1,7 +1,6 @@
 /** Tests when close() rejects because an earlier change is not stored, and how it treats pools. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { WriteLockState } from '../../../shared-memory/journal-lock.ts';
 import { codeAndOutcomeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
@@ -11,7 +10,7 @@ import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { MIB, outcomeOf, SlowStore, shortenDrain } from './slow-store.ts';
 import { VALUE, WAITS } from './wait-rows.ts';
 
-const module = new URL(`./wait-tasks${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
+const module = new URL(`./wait-tasks${extname(import.meta.filename)}`, import.meta.url);
 
 const logs = new OpenedLogs();
 const test = logs.suite('close() and pending changes');

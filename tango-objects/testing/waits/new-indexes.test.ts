@@ -1,12 +1,11 @@
 /** Tests that a new field index is stored, although no change waits for it. */
 import { equal, ok } from 'node:assert/strict';
 import { extname } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { SlowStore } from './slow-store.ts';
 import { query } from './wait-tasks.ts';
 
-const module = new URL(`./wait-tasks${extname(fileURLToPath(import.meta.url))}`, import.meta.url);
+const module = new URL(`./wait-tasks${extname(import.meta.filename)}`, import.meta.url);
 
 const logs = new OpenedLogs();
 const test = logs.suite('a new index');

@@ -1,7 +1,6 @@
 /** Lays out the pages of the API reference. `npm run docs` runs this file, which writes them. */
 import { writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { type DeclarationReflection, type Reflection, ReflectionKind } from '@tangolog/typedoc';
 import { findRoot } from '../../tidy/source-tree.ts';
 import { describe, type Links, memberName, parameterNames } from './markdown.ts';
@@ -227,8 +226,8 @@ function instanceName(typeName: string): string {
   return name[0].toLowerCase() + name.slice(1);
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const root = findRoot(dirname(process.argv[1]));
+if (import.meta.main) {
+  const root = findRoot(import.meta.dirname);
   for (const [path, text] of renderPages(await readApi(root)))
     writeFileSync(join(root, path), text);
 }

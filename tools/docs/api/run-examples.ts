@@ -4,10 +4,9 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { EtcdCluster } from '../../../runtime/cluster/testing/etcd-cluster.ts';
 import { needsEtcd, onThisMachine, type Program, programsOf, unmetClaim } from '../programs.ts';
 
@@ -18,7 +17,7 @@ export interface Example {
   readonly text: string;
 }
 
-const here = dirname(fileURLToPath(import.meta.url));
+const here = import.meta.dirname;
 const TIMEOUT_MS = 60_000;
 /** Closes the example's log, so that no example affects the next. */
 const CLOSE = "\n;if (typeof tango !== 'undefined') await tango.close();\n";
@@ -56,19 +55,19 @@ async function runTogether(
   programs: readonly Program[],
 ): Promise<{ output: string; errors: string }> {
   // The files are inside the package, so that `import 'tangolog'` resolves.
-  const folder = mkdtempSync(join(here, 'examples-'));
-  const cwd = mkdtempSync(join(tmpdir(), 'tangolog-examples-'));
+  using folder = mkdtempDisposableSync(join(here, 'examples-'));
+  using cwd = mkdtempDisposableSync(join(tmpdir(), 'tangolog-examples-'));
   let etcd: EtcdCluster | undefined;
   try {
     if (programs.some(needsEtcd)) etcd = await EtcdCluster.start();
     const files = programs.map((program, index) => {
-      const file = join(folder, `${index}.mjs`);
+      const file = join(folder.path, `${index}.mjs`);
       writeFileSync(file, onThisMachine(program, etcd?.endpoints[0] ?? '') + CLOSE);
       return file;
     });
     const args = [join(here, 'examples-worker.js'), ...files];
     const child = spawn(process.execPath, args, {
-      cwd,
+      cwd: cwd.path,
       timeout: TIMEOUT_MS,
       killSignal: 'SIGKILL',
     });
@@ -79,6 +78,5 @@ async function runTogether(
     return result;
   } finally {
     await etcd?.stop();
-    for (const path of [folder, cwd]) rmSync(path, { recursive: true, force: true });
   }
 }
