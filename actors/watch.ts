@@ -100,15 +100,13 @@ export class MonitorConnection {
   #retry: Timer | undefined;
   #retryMs = RECONNECT_MS;
   #left = false;
-  #onIntroduced: () => void = () => {};
+  readonly #onIntroduced: () => void;
 
   constructor(location: MonitorLocation, thread: ThreadIndex, incarnation: number) {
     this.#location = location;
     this.#thread = thread;
     this.#incarnation = incarnation;
-    this.introduced = new Promise((resolve) => {
-      this.#onIntroduced = resolve;
-    });
+    ({ promise: this.introduced, resolve: this.#onIntroduced } = Promise.withResolvers<void>());
   }
 
   /** Starts connecting, unless that has been done. Call it once the monitor's thread has been created. */

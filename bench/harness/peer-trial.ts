@@ -19,10 +19,8 @@ export async function runPeerTrial<T>(
 ): Promise<T | undefined> {
   for (const isRepeat of [false, true]) {
     const stop = new AbortController();
-    let timer: NodeJS.Timeout | undefined;
-    const timedOut = new Promise<never>((_, reject) => {
-      timer = setTimeout(reject, msMax, new Error(`timed out after ${msMax / 1000} s`));
-    });
+    const { promise: timedOut, reject } = Promise.withResolvers<never>();
+    const timer = setTimeout(reject, msMax, new Error(`timed out after ${msMax / 1000} s`));
     try {
       return await Promise.race([trial(stop.signal), timedOut]);
     } catch (error) {

@@ -188,11 +188,8 @@ export async function openZooKeeperNodes(
     },
     // A ZooKeeper watch fires only once, so each call sets a new watch with a read.
     async watch(path) {
-      let notify = (): void => {};
-      const changed = new Promise<void>((resolve) => {
-        notify = resolve;
-      });
-      await request((done) => session.getData(root + path, notify, done));
+      const { promise: changed, resolve } = Promise.withResolvers<void>();
+      await request((done) => session.getData(root + path, () => resolve(), done));
       return { changed };
     },
     [Symbol.asyncDispose]: () => disconnect(session),

@@ -29,11 +29,9 @@ export function errorOf({ error, code }: Failure): Error {
 
 /** Resolves to the result of `run`, or rejects if that takes longer than `ms`. */
 export async function inTime<T>(step: string, ms: number, run: Promise<T>): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
   const message = `${step} did not finish in time: if it is only slow, increase timeoutMs in settings`;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(message)), ms);
-  });
+  const { promise: late, reject } = Promise.withResolvers<never>();
+  const timer = setTimeout(() => reject(new Error(message)), ms);
   return await Promise.race([run, late]).finally(() => clearTimeout(timer));
 }
 

@@ -51,12 +51,10 @@ export async function unlessAborted<T>(
   isChange = false,
 ): Promise<T> {
   if (signal === undefined) return result;
-  let stop = (): void => {};
-  const aborted = new Promise<never>((_, reject) => {
-    stop = whenAborted(signal, () => {
-      const error = abortedError(signal);
-      reject(isChange ? withUnknownOutcome(error) : error);
-    });
+  const { promise: aborted, reject } = Promise.withResolvers<never>();
+  const stop = whenAborted(signal, () => {
+    const error = abortedError(signal);
+    reject(isChange ? withUnknownOutcome(error) : error);
   });
   try {
     return await Promise.race([result, aborted]);

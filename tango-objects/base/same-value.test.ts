@@ -58,25 +58,12 @@ function reordered(one: unknown): unknown {
   return Object.fromEntries(entries.map(([name, inner]) => [name, reordered(inner)]));
 }
 
-/**
- * Returns undefined if isDeepStrictEqual throws, as it does in Node 22 and 24 for some Maps with a null
- * key.
- */
-function deepEqual(one: unknown, other: unknown): boolean | undefined {
-  try {
-    return isDeepStrictEqual(one, other);
-  } catch {
-    return undefined;
-  }
-}
-
 same('agrees with util.isDeepStrictEqual, also for values with shared objects', async () => {
   let equal = 0;
   await fc.assert(
     fc.property(value, value, fc.boolean(), (one, other, isCopy) => {
       const compared = isCopy ? reordered(roundTrip(one)) : other;
-      const expected = deepEqual([one], [compared]);
-      fc.pre(expected !== undefined);
+      const expected = isDeepStrictEqual([one], [compared]);
       if (expected) equal++;
       assert.is(isDeepEqual([one], [compared]), expected);
       assert.is(isDeepEqual([one, [one]], [compared, [compared]]), expected);

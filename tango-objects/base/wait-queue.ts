@@ -37,14 +37,12 @@ export class WaitQueue {
       this.slotsInUse++;
       return Promise.resolve();
     }
-    let unsubscribe = (): void => {};
-    const granted = new Promise<void>((resolve, reject) => {
-      const waiter = { resolve, reject };
-      const node = isRetry ? this.#waiting.addFirst(waiter) : this.#waiting.add(waiter);
-      unsubscribe = whenAborted(signal, () => {
-        // A caller that is no longer queued was just given a slot, and must check the signal itself.
-        if (this.#waiting.delete(node)) reject(abortedError(signal as AbortSignal));
-      });
+    const { promise: granted, resolve, reject } = Promise.withResolvers<void>();
+    const waiter = { resolve, reject };
+    const node = isRetry ? this.#waiting.addFirst(waiter) : this.#waiting.add(waiter);
+    const unsubscribe = whenAborted(signal, () => {
+      // A caller that is no longer queued was just given a slot, and must check the signal itself.
+      if (this.#waiting.delete(node)) reject(abortedError(signal as AbortSignal));
     });
     return granted.finally(unsubscribe);
   }

@@ -9,8 +9,7 @@ export const END = Symbol('end');
 export class LazyIterator<T> implements IterableIterator<T> {
   static {
     // Inherit from Iterator.prototype, which has map(), take(), toArray() and so on.
-    const builtIn = Object.getPrototypeOf(Object.getPrototypeOf([].values()));
-    Object.setPrototypeOf(LazyIterator.prototype, builtIn);
+    Object.setPrototypeOf(LazyIterator.prototype, Iterator.prototype);
   }
 
   readonly #nextValue: () => T | typeof END;

@@ -283,11 +283,8 @@ function binaryOf(tag: string, json: Json): object {
   // Copy the bytes, because a Buffer may share its ArrayBuffer with other Buffers.
   const buffer = new Uint8Array(bytes).buffer;
   if (tag === 'ArrayBuffer') return buffer;
-  const Class = (globalThis as Record<string, unknown>)[tag as ValueClass];
-  if (typeof Class !== 'function')
-    throw new NotationError(`$${tag} requires a newer version of Node`);
   try {
-    return Reflect.construct(Class, [buffer]);
+    return Reflect.construct(globalThis[tag as ValueClass], [buffer]);
   } catch {
     throw invalidPayload(tag, `a whole number of elements: bytes=${bytes.length}`);
   }

@@ -118,12 +118,9 @@ codec('an invalid date stays invalid', () => {
   assert.ok(Number.isNaN((back as Date).getTime()));
 });
 
-const { Float16Array: Halves } = globalThis as { Float16Array?: new (of: number[]) => object };
-if (Halves !== undefined) {
-  codec('half-precision numbers round-trip', () => {
-    expectSame(copyOf(new Halves([1.5, -2])), new Halves([1.5, -2]));
-  });
-}
+codec('half-precision numbers round-trip', () => {
+  expectSame(copyOf(new Float16Array([1.5, -2])), new Float16Array([1.5, -2]));
+});
 
 codec('a sparse array keeps its holes', () => {
   const holes: unknown[] = [undefined, 1];

@@ -42,10 +42,8 @@ export class ResultWaiters<T> extends PlaybackWaiters {
   /** Implements TangoJobs.result(). */
   async wait(key: string, signal: AbortSignal | undefined): Promise<unknown> {
     const { until } = this.#context;
-    const waiter: Waiter = { key, run: undefined, settle: () => {} };
-    const settled = new Promise<Outcome>((resolve) => {
-      waiter.settle = resolve;
-    });
+    const { promise: settled, resolve: settle } = Promise.withResolvers<Outcome>();
+    const waiter: Waiter = { key, run: undefined, settle };
     try {
       await until(() => this.#add(waiter), signal);
       if (this.hasWaiters()) this.play();
