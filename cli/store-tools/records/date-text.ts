@@ -1,20 +1,20 @@
 /**
- * Reads the type `date`. The patterns split a text into its parts, and Luxon supplies the calendar and the
- * time zones. The result never depends on the machine's time zone, locale or clock.
+ * Reads the type `date`. The patterns split a text into its parts, and Temporal supplies the calendar and
+ * the time zones. The result never depends on the machine's time zone, locale or clock.
  */
-import { DateTime, FixedOffsetZone, IANAZone, type Zone } from 'luxon';
 import { inputError, type Note, type RecordOptions } from './record.ts';
 
 type Parts = Partial<Record<string, string>>;
 
-const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000];
+const DAY_MS = 86_400_000;
+/** The limit of a Date, on both sides of 1970. */
+const TIME_MS_MAX = 8.64e15;
 const CACHED_DAYS_MAX = 100_000;
-const IN_UTC = { zone: FixedOffsetZone.utcInstance, locale: 'en-US' };
 const MONTHS =
   'january february march april may june july august september october november december'.split(
     ' ',
   );
-const WEEKDAYS = 'monday tuesday wednesday thursday friday saturday sunday'.split(' ');
+const WEEKDAYS = 'Monday Tuesday Wednesday Thursday Friday Saturday Sunday'.split(' ');
 
 const WEEKDAY = /(?:(?<weekday>(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*)\.?,? )?/;
 const DAYS = [
@@ -52,7 +52,7 @@ const EXPECTED =
 
 export class DateReader {
   readonly #order: RecordOptions['dateOrder'];
-  readonly #zone: Zone | undefined;
+  readonly #zone: string | undefined;
   readonly #note: Note;
   /** The zone's offset at the start of each day in UTC. A lookup costs more than the rest of a record. */
   readonly #offsets = new Map<number, number>();
@@ -60,8 +60,7 @@ export class DateReader {
   constructor({ dateOrder, timeZone }: RecordOptions, note: Note) {
     this.#order = dateOrder;
     this.#note = note;
-    if (timeZone !== undefined)
-      this.#zone = FixedOffsetZone.parseSpecifier(`UTC${timeZone}`) ?? IANAZone.create(timeZone);
+    this.#zone = timeZone;
   }
 
   /** Throws ERR_INVALID_ARGUMENT if the text is invalid or ambiguous. */
@@ -100,18 +99,19 @@ export class DateReader {
     const offsets = [before, after].filter((offset) => this.#offsetAt(clock - offset) === offset);
     if (offsets.length === 1) return offsets[0];
     const problem = offsets.length === 0 ? 'does not exist' : 'occurs twice';
-    const text = `the clocks change, so this time ${problem} in --time-zone ${this.#zone?.name}`;
+    const text = `the clocks change, so this time ${problem} in --time-zone ${this.#zone}`;
     throw inputError(`${text}; append its offset, such as +01:00`);
   }
 
   #offsetOnDay(day: number): number {
     if (this.#offsets.size >= CACHED_DAYS_MAX) this.#offsets.clear();
-    if (!this.#offsets.has(day)) this.#offsets.set(day, this.#offsetAt(day * DAY_MS));
-    return this.#offsets.get(day)!;
+    return this.#offsets.getOrInsertComputed(day, () => this.#offsetAt(day * DAY_MS));
   }
 
   #offsetAt(time: number): number {
-    return Math.round(this.#zone!.offset(time) * MINUTE_MS);
+    const ms = Math.max(-TIME_MS_MAX, Math.min(time, TIME_MS_MAX));
+    const instant = Temporal.Instant.fromEpochMilliseconds(ms);
+    return instant.toZonedDateTimeISO(this.#zone!).offsetNanoseconds / 1e6;
   }
 }
 
@@ -146,18 +146,21 @@ function clockOf(parts: Parts, order: RecordOptions['dateOrder']): number {
     second: Number(parts.second ?? 0),
     millisecond: Number(fraction.slice(0, 3).padEnd(3, '0')),
   };
-  const time = DateTime.fromObject(units, IN_UTC);
-  if (!time.isValid)
+  let time: Temporal.ZonedDateTime;
+  try {
+    time = Temporal.PlainDateTime.from(units, { overflow: 'reject' }).toZonedDateTime('UTC');
+  } catch {
     throw inputError(first === '' ? EXPECTED : `there is no such date with --date-order ${order}`);
-  if (weekday !== undefined && numberOfName(weekday, WEEKDAYS) !== time.weekday)
-    throw inputError(`that day is a ${time.weekdayLong}`);
-  return time.toMillis();
+  }
+  if (weekday !== undefined && numberOfName(weekday, WEEKDAYS) !== time.dayOfWeek)
+    throw inputError(`that day is a ${WEEKDAYS[time.dayOfWeek - 1]}`);
+  return time.epochMilliseconds;
 }
 
 /** Returns the position, from 1, of the name that `word` abbreviates, or 0 if there is none. */
 function numberOfName(word: string, names: readonly string[]): number {
   const start = word.toLowerCase();
-  return names.findIndex((name) => name.startsWith(start)) + 1;
+  return names.findIndex((name) => name.toLowerCase().startsWith(start)) + 1;
 }
 
 /** Returns the offset, in milliseconds, that the end of `text` states. */

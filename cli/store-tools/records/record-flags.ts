@@ -144,10 +144,10 @@ function timeZoneOf(name: string): string {
 }
 
 function isZoneName(timeZone: string): boolean {
-  // Intl accepts some abbreviations, but takes BST for Bangladesh. Only some versions accept offsets.
+  // Temporal also accepts other forms of offsets, and abbreviations such as EST that have no summer time.
   if (/^(?:[^a-z]|(?!GMT|[CEW]ET)[a-z]{2}T$)/i.test(timeZone)) return false;
   try {
-    return Boolean(new Intl.DateTimeFormat('en-US', { timeZone }));
+    return Boolean(new Temporal.ZonedDateTime(0n, timeZone));
   } catch {
     return false;
   }
