@@ -3,7 +3,6 @@
  * context, which has its own built-in classes and may have a fake clock. Node's modules and the library's
  * dependencies stay in the thread's main context (tools/build/load-bundle.ts).
  */
-import { types } from 'node:util';
 import { runInThisContext } from 'node:vm';
 
 /** The global object of the thread's main context. Outside a sandbox, it is `globalThis`. */
@@ -11,5 +10,5 @@ export const mainGlobal: typeof globalThis = runInThisContext('globalThis');
 
 /** Like `instanceof Error`, but also recognizes the errors of another context. */
 export function isError(value: unknown): value is Error {
-  return value instanceof Error || value instanceof mainGlobal.Error || types.isNativeError(value);
+  return value instanceof Error || value instanceof mainGlobal.Error || Error.isError(value);
 }

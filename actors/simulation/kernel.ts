@@ -337,9 +337,7 @@ export class Kernel implements ActorEnvironment {
       if (!this.#stalls.chance(this.faults.stallRate)) return false;
       this.stall(instance, drawStall(this.faults, this.#stalls));
     }
-    const backlog = this.#backlogs.get(instance);
-    if (backlog === undefined) this.#backlogs.set(instance, [event]);
-    else backlog.push(event);
+    this.#backlogs.getOrInsert(instance, []).push(event);
     return true;
   }
 

@@ -105,12 +105,7 @@ export class Network {
 
   #pair(from: ActorId, to: ActorId): Pair {
     const key = from * 0x1_0000 + to;
-    let pair = this.#pairs.get(key);
-    if (pair === undefined) {
-      pair = new Pair();
-      this.#pairs.set(key, pair);
-    }
-    return pair;
+    return this.#pairs.getOrInsertComputed(key, () => new Pair());
   }
 }
 

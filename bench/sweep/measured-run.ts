@@ -113,7 +113,7 @@ export function mergeNotes(trials: readonly Pick<RunTrial, 'notes'>[]): string[]
   const kinds = new Map<string, string[]>();
   for (const note of trials.flatMap(({ notes }) => notes)) {
     const kind = note.replace(NUMBERS, '0');
-    kinds.set(kind, [...(kinds.get(kind) ?? []), note]);
+    kinds.getOrInsert(kind, []).push(note);
   }
   return Array.from(kinds.values(), (notes) => {
     const ranges = rangesOf(notes);

@@ -120,8 +120,7 @@ export class Observer implements MemoryListener {
     const { outcome } = reply;
     if (type === MessageType.SEQUENCER_NEXT) return this.#granted(request, reply);
     if (type === MessageType.UNIT_WRITE && outcome === SlotOutcome.SEALED) {
-      const epochs = this.#sealedOut.get(requester) ?? new Set();
-      this.#sealedOut.set(requester, epochs.add(request.epoch));
+      this.#sealedOut.getOrInsert(requester, new Set()).add(request.epoch);
     }
     if (type !== MessageType.UNIT_WRITE && type !== MessageType.UNIT_FILL) return;
     if (reply.position > request.position) this.#world.mark('batch written in part');
@@ -183,8 +182,7 @@ export class Observer implements MemoryListener {
   }
 
   sealed(actor: ActorId, epoch: number): void {
-    const sealers = this.#sealers.get(epoch) ?? new Set();
-    this.#sealers.set(epoch, sealers.add(actor));
+    this.#sealers.getOrInsert(epoch, new Set()).add(actor);
   }
 
   proposed(actor: ActorId, projection: Projection, outcome: string): void {
@@ -257,9 +255,7 @@ export class Observer implements MemoryListener {
       this.#lastGrant = position;
       for (let i = 0; i < request.extraCount; i++) {
         const stream = request.extra[i];
-        const positions = this.grants.get(stream) ?? [];
-        positions.push(position);
-        this.grants.set(stream, positions);
+        this.grants.getOrInsert(stream, []).push(position);
       }
     }
   }

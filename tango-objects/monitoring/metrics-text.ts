@@ -92,7 +92,7 @@ export function mergeMetrics(...texts: readonly string[]): string {
         throw new TangoError('ERR_INVALID_ARGUMENT', text);
       }
       if (key !== undefined) series.add(key);
-      families.set(name, (families.get(name) ?? new Set<string>()).add(`${line}\n`));
+      families.getOrInsert(name, new Set()).add(`${line}\n`);
     }
   }
   return Array.from(families.values(), (lines) => [...lines].join('')).join('');

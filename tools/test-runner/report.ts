@@ -111,8 +111,8 @@ function withSourceLocations(text: string): string {
   const maps = new Map<string, SourceMap | undefined>();
   return text.replace(LOCATION, (location: string, file: string, line: string, column: string) => {
     const url = file.startsWith('file:') ? file : pathToFileURL(file).href;
-    if (!maps.has(url)) maps.set(url, mapOf(url));
-    const entry = maps.get(url)?.findEntry(Number(line) - 1, Number(column) - 1);
+    const map = maps.getOrInsertComputed(url, mapOf);
+    const entry = map?.findEntry(Number(line) - 1, Number(column) - 1);
     if (entry === undefined || !('originalSource' in entry)) return location;
     const source = fileURLToPath(new URL(entry.originalSource, url));
     return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;

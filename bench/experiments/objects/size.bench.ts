@@ -54,7 +54,7 @@ class Samples {
 
   /** `metrics` is undefined if the trial has failed. */
   add({ name }: Contender, metrics: Metrics | undefined): void {
-    if (metrics) this.#rounds.set(name, [...(this.#rounds.get(name) ?? []), metrics]);
+    if (metrics) this.#rounds.getOrInsert(name, []).push(metrics);
   }
 
   /** Reports tangolog's median as the value, and the medians of the other contenders as peers. */

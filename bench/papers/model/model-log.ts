@@ -154,8 +154,7 @@ function hostsOfUnits(units: number, parameters: ModelParameters): Host[] {
   const links = new Map<string, Link>();
   return Array.from({ length: units }, (_, unit) => {
     const server = `${unit % replicas}/${Math.floor(unit / replicas / unitsPerServer)}`;
-    const link = links.get(server) ?? new Link();
-    links.set(server, link);
+    const link = links.getOrInsertComputed(server, () => new Link());
     return hostOn(link, { entryMs: unitUs / 1000 });
   });
 }

@@ -112,8 +112,7 @@ export async function scanLog(
     checkEntry(entry, expected, payloads);
     checkWriter(entry, expected, incarnations);
     for (const stream of entry.streams) {
-      if (!streams.has(stream)) streams.set(stream, []);
-      streams.get(stream)?.push(position);
+      streams.getOrInsert(stream, []).push(position);
     }
     if (position % ENTRIES_PER_TICK === 0) await setImmediate();
   }

@@ -49,7 +49,7 @@ export function findBatches(
   for (let start = SHAPE_BYTES, size = file.size(); start < size; start += shape.segmentBytes) {
     for (const batch of search.batchesAt(start)) {
       const { number } = batch.header;
-      byNumber.set(number, [...(byNumber.get(number) ?? []), batch]);
+      byNumber.getOrInsert(number, []).push(batch);
     }
   }
   return chainOf(byNumber);

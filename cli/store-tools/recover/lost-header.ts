@@ -120,8 +120,7 @@ function sightingsById(file: TolerantFile): Map<number, Sighting[]> {
       const offset = start + at;
       const id = ((claimed.fileOffset / LONG_BYTES) ^ (offset / LONG_BYTES)) >>> 0;
       if (header === undefined) continue;
-      if (!byId.has(id)) byId.set(id, []);
-      byId.get(id)?.push({ offset, header });
+      byId.getOrInsert(id, []).push({ offset, header });
     }
   }
   return byId;

@@ -362,9 +362,7 @@ class FormerNames {
   add(former: FormerName): void {
     this.#byRecord.set(`${former.at} ${former.index}`, former);
     this.#inLogOrder.add(former);
-    const names = this.#byObject.get(former.id);
-    if (names === undefined) this.#byObject.set(former.id, [former]);
-    else names.push(former);
+    this.#byObject.getOrInsert(former.id, []).push(former);
   }
 
   /** Removes the names that ended below `trimmed`. Returns the position at which the last ended, or -1. */

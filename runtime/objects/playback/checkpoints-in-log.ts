@@ -101,9 +101,7 @@ class CheckpointCache {
 const cacheByClient = new WeakMap<LogClient, CheckpointCache>();
 
 function checkpointCacheOf(client: LogClient): CheckpointCache {
-  let found = cacheByClient.get(client);
-  if (found === undefined) cacheByClient.set(client, (found = new CheckpointCache()));
-  return found;
+  return cacheByClient.getOrInsertComputed(client, () => new CheckpointCache());
 }
 
 /**

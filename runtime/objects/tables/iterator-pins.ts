@@ -46,9 +46,7 @@ export class IteratorPins {
   }
 
   pinOf(file: TableFile): TablePin {
-    const pin = this.#pins.get(file) ?? this.newPin(file.start);
-    this.#pins.set(file, pin);
-    return pin;
+    return this.#pins.getOrInsertComputed(file, () => this.newPin(file.start));
   }
 
   /** Returns the pin for the values to which this thread's views refer now. */

@@ -72,7 +72,7 @@ export class ResultWaiters<T> extends PlaybackWaiters {
     const { refresh, table } = this.#context;
     const { key } = waiter;
     refresh();
-    this.#waiters.set(key, (this.#waiters.get(key) ?? new Set()).add(waiter));
+    this.#waiters.getOrInsert(key, new Set()).add(waiter);
     waiter.run = table().get(key)?.number;
     this.#settle(waiter, this.#outcomeOf(waiter));
     return true;
