@@ -24,11 +24,6 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # .ci/run installs Windows' Node from conda-forge.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
 

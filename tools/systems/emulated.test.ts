@@ -4,7 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { IS_LONG } from '../../shared-memory/testing/amounts.ts';
 import { scenario, testsOn } from './system-tests.ts';
-import { emulatedSystem, Project } from './systems.ts';
+import { Project } from './systems.ts';
 
 /** Matches the tests of the short run. */
 const SHORT = /^Windows: .*(?:README|console)|cleaned/;
@@ -12,7 +12,7 @@ const SHORT = /^Windows: .*(?:README|console)|cleaned/;
 const ON_MACOS = /shared store|killed|threads|tools/;
 
 const emulated = suite('emulated systems');
-const [windows, macOS] = [emulatedSystem('win32'), emulatedSystem('darwin')];
+const [windows, macOS] = ['win32', 'darwin'] as const;
 
 function define(name: string, test: () => Promise<void>): void {
   const runs = process.platform === 'linux' && (IS_LONG || SHORT.test(name));

@@ -1,6 +1,6 @@
 /**
  * Makes Node on Linux follow the rules of Windows or macOS. Preload it with `--require`, and name the system
- * in EMULATED_PLATFORM (see emulatedSystem() in systems.ts). It also loads itself into every worker,
+ * in EMULATED_PLATFORM (see Project in systems.ts). It also loads itself into every worker,
  * including the log's threads, which ignore preloaded files.
  *
  * On both systems `process.platform` has the system's name, and there is no `/proc`. The other rules are in

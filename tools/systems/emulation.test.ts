@@ -1,7 +1,7 @@
 /** Checks that the emulation rejects what the emulated system rejects. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { emulatedSystem, Project } from './systems.ts';
+import { Project, type System } from './systems.ts';
 
 const emulation = suite('emulation');
 const define = process.platform === 'linux' ? emulation : emulation.skip;
@@ -15,8 +15,8 @@ const PRELUDE = `
   };`;
 const START = `new worker_threads.Worker('./program.mjs', { execArgv: [], env: {} })`;
 
-async function check(platform: 'win32' | 'darwin', calls: [string, string][]): Promise<void> {
-  using project = new Project(emulatedSystem(platform));
+async function check(platform: System, calls: [string, string][]): Promise<void> {
+  using project = new Project(platform);
   const attempts = calls.map(([call]) => `await attempt(async () => { ${call} });`);
   project.write('program.mjs', [PRELUDE, ...attempts].join('\n'));
   const outcomes = (await project.node('--eval', START)).trimEnd().split('\n');

@@ -1,14 +1,13 @@
 /** The tests that must pass on every system. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Test as Suite, suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { programsOf } from '../docs/programs.ts';
-import { Project, ROOT, type System, wineSystem } from './systems.ts';
+import { Project, ROOT, type System } from './systems.ts';
 
 type Test = () => Promise<void>;
 
-/** The paths are relative to a project, so that they are also valid under Wine. */
+/** The paths are relative to a project. */
 const SCENARIO_WORKER = 'node_modules/tangolog/dist/tools/systems/scenario-worker.js';
 const PROGRAM = 'node_modules/tangolog/dist/bench/tangolog.js';
 
@@ -24,40 +23,6 @@ export function testsOn(system: System): Record<string, Test> {
     'runs the store tools': scenario(system, 'tools'),
     'runs the job of npm start': () => runMainJob(system),
   };
-}
-
-/** Returns the tests whose names match, under Wine. They are skipped unless WINDOWS_NODE names `node.exe`. */
-export function wineSuite(names: RegExp): Suite {
-  const { WINDOWS_NODE } = process.env;
-  const wine = suite('Windows under Wine');
-  const define = WINDOWS_NODE === undefined ? wine.skip : wine;
-  const system = wineSystem(WINDOWS_NODE ?? '');
-  const tests = {
-    'has the preloader of Wine': () => startWithLargeHeaps(system),
-    ...testsOn(system),
-  };
-  for (const [name, test] of Object.entries(tests)) if (names.test(name)) define(name, test);
-  return wine;
-}
-
-/**
- * Linux puts the heap of a process at a random address. Unless Wine's preloader has reserved the page at
- * 0x7ffe0000, the heap can cover it, and the start fails with `spawn UNKNOWN`. That is rare enough to look
- * like a fault of another test. With a heap of 64 MiB, it happens in about one start of 25.
- */
-async function startWithLargeHeaps(system: System): Promise<void> {
-  using project = new Project((scratch) => {
-    const { command, env } = system(scratch);
-    return { command, env: { ...env, MALLOC_TOP_PAD_: `${64 << 20}` } };
-  });
-  project.write(
-    'starts.cjs',
-    `const { spawnSync } = require('node:child_process');
-    let started = 0;
-    while (started < 100 && spawnSync('hostname', { stdio: 'ignore' }).status === 0) started++;
-    console.log(started);`,
-  );
-  assert.is(await project.node('starts.cjs'), '100\n', 'install wine64-preloader');
 }
 
 /** Returns a test that runs a scenario of scenario-worker.ts. */

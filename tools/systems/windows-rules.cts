@@ -1,6 +1,6 @@
 /**
- * The rules of Windows that Linux does not have, and that Wine enforces only in part. They follow libuv's
- * `src/win/`. Where versions of Node differ, the strictest rule applies. emulation.cts loads this file.
+ * The rules of Windows that Linux does not have. They follow libuv's `src/win/`. Where versions of Node
+ * differ, the strictest rule applies. emulation.cts loads this file.
  *
  * The rules have no state of their own: they read the open files and their locks from `/proc`. Each emulated
  * process registers in the folder EMULATED_STATE, so that the rules also hold between processes.

@@ -15,7 +15,7 @@ const RERUN_HINT = /\b(?:again with|repeat with|repeat): +(.+)/g;
 /** The environment variables that the runner or the scripts in .ci/ set, and that change what a file does. */
 const SETTINGS = [
   /^(?:FIRST_SEED|SAMPLE_SEED|SEED|LONG|CHANGED|SAMPLE|SHARE|SUITES|PAGES|PEERS|RUNNERS)$/,
-  /^(?:WINE\w+|WINDOWS_NODE|TANGOLOG_(?:BUN|REDIS))$/,
+  /^TANGOLOG_(?:BUN|REDIS)$/,
 ];
 const LOCATION = /((?:file:\/\/)?\/[^\s()]+\.js):(\d+):(\d+)/g;
 
