@@ -1,20 +1,16 @@
-/**
- * Reads the type `date`. The patterns split a text into its parts, and Temporal supplies the calendar and
- * the time zones. The result never depends on the machine's time zone, locale or clock.
- */
+/** Reads the type `date`. The result never depends on the machine's time zone, locale or clock. */
+import { offsetAt } from '../../../common/time-zones.ts';
 import { inputError, type Note, type RecordOptions } from './record.ts';
 
 type Parts = Partial<Record<string, string>>;
 
 const DAY_MS = 86_400_000;
-/** The limit of a Date, on both sides of 1970. */
-const TIME_MS_MAX = 8.64e15;
 const CACHED_DAYS_MAX = 100_000;
 const MONTHS =
   'january february march april may june july august september october november december'.split(
     ' ',
   );
-const WEEKDAYS = 'Monday Tuesday Wednesday Thursday Friday Saturday Sunday'.split(' ');
+const WEEKDAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');
 
 const WEEKDAY = /(?:(?<weekday>(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*)\.?,? )?/;
 const DAYS = [
@@ -96,7 +92,9 @@ export class DateReader {
     const day = Math.floor(clock / DAY_MS);
     const [before, after] = [this.#offsetOnDay(day - 1), this.#offsetOnDay(day + 2)];
     if (before === after) return before;
-    const offsets = [before, after].filter((offset) => this.#offsetAt(clock - offset) === offset);
+    const offsets = [before, after].filter(
+      (offset) => offsetAt(this.#zone!, clock - offset) === offset,
+    );
     if (offsets.length === 1) return offsets[0];
     const problem = offsets.length === 0 ? 'does not exist' : 'occurs twice';
     const text = `the clocks change, so this time ${problem} in --time-zone ${this.#zone}`;
@@ -105,13 +103,7 @@ export class DateReader {
 
   #offsetOnDay(day: number): number {
     if (this.#offsets.size >= CACHED_DAYS_MAX) this.#offsets.clear();
-    return this.#offsets.getOrInsertComputed(day, () => this.#offsetAt(day * DAY_MS));
-  }
-
-  #offsetAt(time: number): number {
-    const ms = Math.max(-TIME_MS_MAX, Math.min(time, TIME_MS_MAX));
-    const instant = Temporal.Instant.fromEpochMilliseconds(ms);
-    return instant.toZonedDateTimeISO(this.#zone!).offsetNanoseconds / 1e6;
+    return this.#offsets.getOrInsertComputed(day, () => offsetAt(this.#zone!, day * DAY_MS));
   }
 }
 
@@ -137,24 +129,17 @@ function clockOf(parts: Parts, order: RecordOptions['dateOrder']): number {
   const { day = order === 'dmy' ? first : last, month = order === 'dmy' ? last : first } = parts;
   const hour = Number(parts.hour ?? 0);
   if (half !== undefined && (hour < 1 || hour > 12)) throw inputError(EXPECTED);
-  const units = {
-    year: Number(parts.year),
-    month: Number(month) || numberOfName(month, MONTHS),
-    day: Number(day),
-    hour: half === undefined ? hour : (hour % 12) + (/p/i.test(half) ? 12 : 0),
-    minute: Number(parts.minute ?? 0),
-    second: Number(parts.second ?? 0),
-    millisecond: Number(fraction.slice(0, 3).padEnd(3, '0')),
-  };
-  let time: Temporal.ZonedDateTime;
-  try {
-    time = Temporal.PlainDateTime.from(units, { overflow: 'reject' }).toZonedDateTime('UTC');
-  } catch {
+  const monthIndex = (Number(month) || numberOfName(month, MONTHS)) - 1;
+  const date = new Date(0);
+  date.setUTCFullYear(Number(parts.year), monthIndex, Number(day));
+  // A day or a month that is out of range moves the date into another month.
+  if (date.getUTCMonth() !== monthIndex)
     throw inputError(first === '' ? EXPECTED : `there is no such date with --date-order ${order}`);
-  }
-  if (weekday !== undefined && numberOfName(weekday, WEEKDAYS) !== time.dayOfWeek)
-    throw inputError(`that day is a ${WEEKDAYS[time.dayOfWeek - 1]}`);
-  return time.epochMilliseconds;
+  if (weekday !== undefined && numberOfName(weekday, WEEKDAYS) !== date.getUTCDay() + 1)
+    throw inputError(`that day is a ${WEEKDAYS[date.getUTCDay()]}`);
+  const hours = half === undefined ? hour : (hour % 12) + (/p/i.test(half) ? 12 : 0);
+  const seconds = (hours * 60 + Number(parts.minute ?? 0)) * 60 + Number(parts.second ?? 0);
+  return date.getTime() + seconds * 1000 + Number(fraction.slice(0, 3).padEnd(3, '0'));
 }
 
 /** Returns the position, from 1, of the name that `word` abbreviates, or 0 if there is none. */

@@ -1,7 +1,9 @@
 /** The flags of `tangolog import --map`. Every command loads this file, so it must not import a parser. */
+
 import { TextDecoder } from 'node:util';
 import { type Command, Option } from 'commander';
 import { integerOption, UsageError, wordOption } from '../../../common/text/option-values.ts';
+import { isKnownZone } from '../../../common/time-zones.ts';
 import { namesOf } from '../../../tango-objects/indexes/field-paths.ts';
 import { FIELD_TYPES, type FieldType, type RecordOptions } from './record.ts';
 
@@ -144,13 +146,8 @@ function timeZoneOf(name: string): string {
 }
 
 function isZoneName(timeZone: string): boolean {
-  // Temporal also accepts other forms of offsets, and abbreviations such as EST that have no summer time.
-  if (/^(?:[^a-z]|(?!GMT|[CEW]ET)[a-z]{2}T$)/i.test(timeZone)) return false;
-  try {
-    return Boolean(new Temporal.ZonedDateTime(0n, timeZone));
-  } catch {
-    return false;
-  }
+  // Intl also accepts other forms of offsets, and abbreviations: it reads BST as Bangladesh.
+  return !/^(?:[^a-z]|(?!GMT|[CEW]ET)[a-z]{2}T$)/i.test(timeZone) && isKnownZone(timeZone);
 }
 
 function encodingOf(label: string): string {

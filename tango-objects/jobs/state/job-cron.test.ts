@@ -82,6 +82,18 @@ for (const [zone, instant, before, after] of CHANGES) {
   });
 }
 
+cron('accepts a fixed offset as the time zone', () => {
+  const from = Date.parse('2024-07-01T00:00Z');
+  for (const [timeZone, expected] of [
+    ['+05:30', '2024-07-01T21:30Z'],
+    ['-08:00', '2024-07-01T11:00Z'],
+    ['+00:00', '2024-07-01T03:00Z'],
+  ]) {
+    assert.is(checkJob({ key: 'a', cron: '0 3 * * *', timeZone }).timeZone, timeZone);
+    assert.is(nextOccurrence('0 3 * * *', timeZone, from), Date.parse(expected));
+  }
+});
+
 cron('finds distant occurrences, seconds and the default zone', () => {
   const next = (expression: string, zone: string | undefined, from: string): string =>
     new Date(nextOccurrence(expression, zone, Date.parse(from))).toISOString();
@@ -113,7 +125,7 @@ cron('rejects bad schedules', () => {
   const daily = { key: 'a', cron: '@daily' };
   const all: JobOptions[] = [
     ...expressions.map((expression) => ({ key: 'a', cron: expression })),
-    ...['', 'Mars/Olympus', '+01:00'].map((timeZone) => ({ ...daily, timeZone })),
+    ...['', 'Mars/Olympus', '+24:00', '01:00'].map((timeZone) => ({ ...daily, timeZone })),
     { cron: '@daily' },
     { key: 'a', timeZone: 'UTC' },
     { ...daily, everyMs: 5 },

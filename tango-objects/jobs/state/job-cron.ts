@@ -7,6 +7,7 @@ import type * as Croner from 'croner';
 import { requirePackage } from '../../../actors/start-thread.ts';
 import { invalid } from '../../../common/arguments.ts';
 import { timeOf, withBuiltInDate } from '../../../common/dates.ts';
+import { isKnownZone, offsetAt } from '../../../common/time-zones.ts';
 
 export const DEFAULT_TIME_ZONE = 'UTC';
 
@@ -15,7 +16,7 @@ const DAY_MS = 86_400_000;
 const EXPRESSION_LENGTH_MAX = 1024;
 /** A name such as `@daily`, or five or six fields. With a seventh field, the year, a schedule would end. */
 const EXPRESSION = /^\s*(@[a-z]+|[^\s:]+(\s+[^\s:]+){4,5})\s*$/i;
-/** How many expressions and time zones are cached: `tangolog bench structures`, row "add a cron job". */
+/** How many expressions are cached: `tangolog bench structures`, row "add a cron job". */
 const CACHED_MAX = 64;
 
 /**
@@ -32,7 +33,6 @@ interface Pattern {
 }
 
 const patterns = new Map<string, Pattern>();
-const formats = new Map<string, Intl.DateTimeFormat>();
 
 /** Throws ERR_INVALID_ARGUMENT unless `value` is a cron expression that matches some date. */
 export function checkCron(name: string, value: unknown): void {
@@ -58,10 +58,12 @@ export function checkCron(name: string, value: unknown): void {
 
 /** Throws ERR_INVALID_ARGUMENT unless `value` names a time zone. */
 export function checkTimeZone(name: string, value: unknown): void {
-  // Node accepts offsets such as '+01:00', but an earlier release on Node 20 may share the store.
-  if (typeof value !== 'string' || !/^[a-z]/i.test(value) || !isKnownZone(value)) {
-    throw invalid(name, value, "an IANA time zone, such as 'Europe/Berlin'");
-  }
+  if (typeof value !== 'string' || !isKnownZone(value))
+    throw invalid(
+      name,
+      value,
+      "an IANA time zone, such as 'Europe/Berlin', or an offset, such as '+01:00'",
+    );
 }
 
 /**
@@ -117,31 +119,9 @@ function changeBetween(zone: string, start: number, end: number): number {
   return high;
 }
 
-/** Returns how many milliseconds the zone's clocks are ahead of UTC. */
-function offsetAt(zone: string, time: number): number {
-  if (zone === DEFAULT_TIME_ZONE) return 0;
-  const [, sign, hours = 0, minutes = 0, seconds = 0] =
-    /GMT([+−-])(\d+):(\d+)(?::(\d+))?/.exec(formatOf(zone).format(time)) ?? [];
-  const offset = ((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * SECOND_MS;
-  return sign === '+' ? offset : -offset;
-}
-
-function isKnownZone(zone: string): boolean {
-  try {
-    formatOf(zone);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-function formatOf(timeZone: string): Intl.DateTimeFormat {
-  const create = () => new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
-  return cached(formats, timeZone, create);
-}
-
 function patternOf(expression: string): Pattern {
-  return cached(patterns, expression, () => {
+  if (patterns.size > CACHED_MAX) patterns.clear();
+  return patterns.getOrInsertComputed(expression, () => {
     const { Cron, CronPattern } = croner();
     // Without a callback, a Cron starts no timer. `sloppyRanges` accepts the common form '5/15'.
     const options = { utcOffset: 0, sloppyRanges: true };
@@ -159,13 +139,4 @@ function patternOf(expression: string): Pattern {
 /** Loads the package on first use, so that threads without cron jobs do not pay for it. */
 function croner(): typeof Croner {
   return withBuiltInDate(() => requirePackage('croner', 'dist/croner.cjs') as typeof Croner);
-}
-
-function cached<Value>(cache: Map<string, Value>, key: string, create: () => Value): Value {
-  const known = cache.get(key);
-  if (known !== undefined) return known;
-  const value = create();
-  if (cache.size >= CACHED_MAX) cache.clear();
-  cache.set(key, value);
-  return value;
 }

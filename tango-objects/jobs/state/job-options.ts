@@ -69,8 +69,8 @@ export interface JobOptions {
    */
   readonly cron?: string | undefined;
   /**
-   * The IANA time zone of `cron`, such as `'America/New_York'`. The zone of the machine is never used.
-   * Ambiguous abbreviations, such as `'BST'`, are rejected.
+   * The IANA time zone of `cron`, such as `'America/New_York'`, or a fixed offset, such as `'+05:30'`.
+   * The zone of the machine is never used. Ambiguous abbreviations, such as `'BST'`, are rejected.
    * @default `'UTC'`
    */
   readonly timeZone?: string | undefined;
