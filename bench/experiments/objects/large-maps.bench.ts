@@ -46,14 +46,11 @@ const OF_OVERWRITES = ['', ', writer pause', ', reader pause', ', peak RSS'].map
 );
 const OF_KILL = 'first query, kill';
 
-/** Field indexes are stored by default, so this variant has the results of the plain map. */
-const STORED = ', stored indexes';
 const UNSTORED = ', unstored indexes';
 const CACHED = ', cache';
 const LARGER = ', larger map';
 /** The results that are also reported for a variant of the unsorted map, by the suffix of their names. */
 const VARIANTS = {
-  [STORED]: ['first query, restart', 'load', 'file'],
   [UNSTORED]: ['first query, restart', 'load', 'file'],
   [CACHED]: ['first query, restart', 'RSS', ...OF_READS, ...OF_OVERWRITES, OF_KILL],
   [LARGER]: [...OF_LOAD, ...OF_START],
@@ -102,13 +99,12 @@ export const experiment: Experiment<typeof parameters> = {
 async function measure(contender: Contender, sizes: Sizes, wants: Wants): Promise<Results> {
   // A peer always stores its indexes. Peers and the baseline run once for all variants.
   const isThisBuild = contender.build === TANGOLOG.build;
-  const suffixes = isThisBuild ? ['', STORED] : ['', STORED, UNSTORED, CACHED];
+  const suffixes = isThisBuild ? [''] : ['', UNSTORED, CACHED];
   const results = await withLoaded(contender, sizes, (store) =>
     reopen(store, sizes, (name) => suffixes.some((suffix) => wants(name + suffix))),
   );
   if (contender.isSorted) return results;
   if (wants('import')) Object.assign(results, await measureImport(contender, sizes));
-  Object.assign(results, variantOf(results, STORED));
   if (!isThisBuild)
     return { ...results, ...variantOf(results, UNSTORED), ...variantOf(results, CACHED) };
   return {
