@@ -1,7 +1,6 @@
 /** `tangolog/abstract-level`: a Level database in a sorted map, for abstract-level 2 and 3. */
 import { types } from 'node:util';
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
-import { TangoError } from '../index.ts';
 import {
   boundsOf,
   HAS_SNAPSHOTS,
@@ -15,6 +14,7 @@ import {
 import { MapAccess } from './map-access.ts';
 import { allChanges, checkSortedMap, type GivenSortedMap } from './maps.ts';
 import { checkOptions, type StoreOptions } from './options.ts';
+import { checkVersion } from './supported-versions.ts';
 
 /** The options of {@link TangoLevel}: the options of abstract-level, and `stale`. */
 export type TangoLevelOptions<K, V> = AbstractDatabaseOptions<K, V> & StoreOptions;
@@ -30,9 +30,6 @@ interface WriteOptions {
   /** If true, the write waits for the disk regardless of the map's durability, as in classic-level. */
   readonly sync?: boolean;
 }
-
-/** False for abstract-level 1, whose private methods use callbacks. */
-const IS_SUPPORTED = types.isAsyncFunction(Reflect.get(AbstractLevel.prototype, '_put'));
 
 /** The features that the database reports in `db.supports`, which abstract-level calls the manifest. */
 const MANIFEST = {
@@ -67,14 +64,11 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
    *   no effect, because the map already exists.
    * @throws `ERR_INVALID_ARGUMENT` if `map` is neither a sorted map nor a promise, or `stale` is not a
    *   boolean.
-   * @throws `ERR_UNSUPPORTED` if abstract-level 1 is installed.
+   * @throws `ERR_UNSUPPORTED` if the installed version of abstract-level is not supported.
    */
   constructor(map: LevelMap | Promise<LevelMap>, options?: TangoLevelOptions<K, V>) {
     // All checks come BEFORE super(), which schedules the opening.
-    if (!IS_SUPPORTED) {
-      const text = 'tangolog/abstract-level supports abstract-level 2 and 3, but 1 is installed';
-      throw new TangoError('ERR_UNSUPPORTED', text);
-    }
+    checkVersion('abstract-level');
     const { stale } = checkOptions({ stale: options?.stale }, ['stale']);
     // The manifest must not change later, so a promise of a map gets the defaults of abstract-level.
     const capabilities = types.isPromise(map) ? {} : capabilitiesOf(accessTo(map, stale));

@@ -1,34 +1,41 @@
-/** `tangolog/cache-manager`: a storage adapter for the Keyv 5 that cache-manager 6 and 7 use. */
-import { closeSync, openSync } from 'node:fs';
+/** `tangolog/cache-manager`: a storage adapter for cache-manager 6, 7 and 8. */
 import { createRequire } from 'node:module';
-import { devNull } from 'node:os';
 import type * as cacheManager from 'cache-manager';
-import { TangoError } from '../index.ts';
-import { type CacheMap, CacheStore, outsideKeyvError } from './cache-store.ts';
+import { type CacheMap, TangoCacheStore } from './cache-store.ts';
 import type { StoreOptions } from './options.ts';
+import { checkVersion } from './supported-versions.ts';
 
 type Keyv = cacheManager.Cache['stores'][number];
 /** The options of {@link createKeyv}: the options of Keyv, such as `namespace`, and `stale`. */
-export type KeyvOptions = Omit<Keyv['opts'], 'store'> & StoreOptions;
+export type KeyvOptions = OptionsOf<Keyv> & StoreOptions;
 
-/** Loads cache-manager on demand, so that store() also works in programs that have only keyv. */
-const require = createRequire(import.meta.url);
-let installed: object | undefined;
+/** cache-manager does not export its Keyv's options, and the program may have another version of keyv. */
+type OptionsOf<K> = K extends { opts: infer Options }
+  ? Omit<Options, 'store'>
+  : { [Name in Keyv6Property & keyof K]?: K[Name] } & {
+      serialization?: K['serialization' & keyof K] | false;
+      sanitize?: object;
+      stats?: boolean;
+    };
+type Keyv6Property = 'namespace' | 'ttl' | 'compression' | 'encryption' | 'checkExpired';
 
 /**
- * Creates the `store` for one Keyv of version 4 or 5. It does not need cache-manager. For cache-manager's
+ * Creates the `store` for one Keyv of version 4, 5 or 6. It does not need cache-manager. For cache-manager's
  * `stores`, use {@link createKeyv}.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map or an option is invalid.
+ * @throws `ERR_UNSUPPORTED` if the installed version of cache-manager is not supported.
  */
 export function store(map: CacheMap, options: StoreOptions | undefined): TangoCacheStore;
 /**
- * Creates the `store` for one Keyv of version 4 or 5, with the default options.
+ * Creates the `store` for one Keyv of version 4, 5 or 6, with the default options.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map.
+ * @throws `ERR_UNSUPPORTED` if the installed version of cache-manager is not supported.
  */
 export function store(map: CacheMap): TangoCacheStore;
 export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
+  checkVersion('cache-manager');
   return new TangoCacheStore(map, options);
 }
 
@@ -38,57 +45,14 @@ export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
  * namespaces can share a map. See docs/guides/adapters.md.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map or `stale` is not a boolean.
- * @throws `ERR_UNSUPPORTED` if cache-manager 5 or older is installed.
+ * @throws `ERR_UNSUPPORTED` if the installed version of cache-manager is not supported.
  */
 export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
   const { stale, ...keyvOptions } = { ...options };
   const cacheStore = store(map, { stale });
-  checkVersion();
+  const require = createRequire(import.meta.url);
   const keyv = createRequire(require.resolve('cache-manager'))('keyv');
   return new (keyv.Keyv ?? keyv.default)({ ...keyvOptions, store: cacheStore });
-}
-
-/**
- * A storage adapter for Keyv 4 and 5. It has no `setMany` or `deleteMany`, so Keyv calls `set` or `delete`
- * for each key, and those changes are appended together.
- */
-class TangoCacheStore extends CacheStore {
-  /**
-   * Stores a value and resolves to true.
-   *
-   * @param ttlMs The entry's lifetime in milliseconds. If it is 0 or omitted, the entry does not expire.
-   * @throws `ERR_UNSUPPORTED` if the store is used without a Keyv, where cache-manager's `wrap()` would
-   *   never find a value.
-   */
-  set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
-    if (this.hasNamespace) return this.put(key, value, ttlMs || undefined);
-    // This throws synchronously, because wrap() of cache-manager 5 ignores a rejected promise.
-    checkVersion();
-    return Promise.reject(outsideKeyvError());
-  }
-}
-
-/** Throws ERR_UNSUPPORTED if the installed cache-manager is too old, or if no file can be opened. */
-function checkVersion(): void {
-  try {
-    // If Node once fails to read a package.json, it treats the file as missing until the thread exits.
-    if (installed === undefined) closeSync(openSync(devNull, 'r'));
-  } catch (cause) {
-    if (['EMFILE', 'ENFILE'].includes(Object(cause).code))
-      throw new TangoError('ERR_UNSUPPORTED', `cache-manager cannot be loaded now: ${cause}`, {
-        cause,
-      });
-  }
-  try {
-    installed ??= require('cache-manager') as object;
-  } catch {
-    // createKeyv() reports a missing package, and store() does not need it.
-    return;
-  }
-  // Only cache-manager 5 and older export `caching`.
-  if (!('caching' in installed)) return;
-  const text = 'tangolog/cache-manager supports cache-manager 6 and 7, but 5 or older is installed';
-  throw new TangoError('ERR_UNSUPPORTED', text);
 }
 
 export type { StoreOptions, TangoCacheStore };

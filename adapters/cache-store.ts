@@ -1,5 +1,5 @@
 /**
- * The base class of the stores for all versions of keyv. Each namespace is a key range of a sorted map.
+ * The store for all versions of keyv. Each namespace is a key range of a sorted map.
  *
  * A Keyv instance writes its namespace into its store, and passes neither its namespace nor its version to
  * the store's methods. If two instances shared a store, the first would silently use the namespace of the
@@ -11,14 +11,20 @@ import { types } from 'node:util';
 import { TangoError, type TangoSortedMap } from '../index.ts';
 import { clientKeyOf } from './hits.ts';
 import { MapAccess } from './map-access.ts';
-import { checkSortedMap, type GivenSortedMap, ttlOf } from './maps.ts';
+import { allChanges, checkSortedMap, clockMs, type GivenSortedMap, ttlOf } from './maps.ts';
 import { checkOptions, ignoreIndex, type StoreOptions } from './options.ts';
 
 type CacheKey = [namespace: string, key: string];
 export type CacheMap = GivenSortedMap<CacheKey, unknown>;
 
-/** Keyv requires an EventEmitter. The store emits nothing: a failed call rejects, and Keyv reports that. */
-export abstract class CacheStore extends EventEmitter {
+/** A smaller `expiry` would be a date in 2001 or earlier, so the caller has passed a duration. */
+const EXPIRES_MIN = 1e12;
+
+/**
+ * A storage adapter for Keyv 4, 5 and 6. Keyv requires an EventEmitter, but the store emits nothing: a failed
+ * call rejects, and Keyv reports that.
+ */
+export class TangoCacheStore extends EventEmitter {
   readonly #access: MapAccess<CacheKey, unknown, TangoSortedMap<CacheKey, unknown>>;
   /**
    * Keyv 4 and 5 offer `iterator()` only for stores whose dialect they know, so this store claims SQLite's.
@@ -36,10 +42,11 @@ export abstract class CacheStore extends EventEmitter {
    * that the key belongs to.
    */
   #sharedBy: readonly string[] = [];
-  /** Whether `namespace` has been assigned. Keyv 4 and 5 always assign it. */
-  protected hasNamespace = false;
   /** How many instances of Keyv 4 or 5 use this store. */
-  protected olderKeyvs = 0;
+  #olderKeyvs = 0;
+  #capabilityReads = 0;
+  /** True once cache-manager has called get() on this store as if it were a Keyv. */
+  #isInCacheManager = false;
 
   /** Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map or an option is invalid. */
   constructor(map: CacheMap, options: StoreOptions | undefined) {
@@ -55,12 +62,11 @@ export abstract class CacheStore extends EventEmitter {
 
   /** Throws ERR_UNSUPPORTED if the change would also move another Keyv 6 to the new namespace. */
   set namespace(namespace: string | undefined) {
-    const isShared = this.olderKeyvs === 0 && this.keyvs() > 1;
+    const isShared = this.#olderKeyvs === 0 && this.#keyvs() > 1;
     if (isShared && namespace !== this.#namespace) throw sharedStoreError();
     this.#replaced = { namespace: this.#namespace };
     void Promise.resolve().then(() => (this.#replaced = undefined));
     this.#namespace = namespace;
-    this.hasNamespace = true;
   }
 
   /**
@@ -71,8 +77,8 @@ export abstract class CacheStore extends EventEmitter {
   get opts(): { dialect: string; url: string } {
     const replaced = this.#replaced;
     this.#replaced = undefined;
-    const existingKeyvs = this.keyvs();
-    const hasKeyv6 = existingKeyvs > this.olderKeyvs;
+    const existingKeyvs = this.#keyvs();
+    const hasKeyv6 = existingKeyvs > this.#olderKeyvs;
     // No Keyv 4 or 5 is being constructed if `namespace` was not just assigned. The same is true if the
     // store has a Keyv 6 and has gained no error listener: that Keyv made the assignment, and the
     // application is reading `opts`.
@@ -85,12 +91,29 @@ export abstract class CacheStore extends EventEmitter {
       this.#namespace = replaced.namespace;
       throw sharedStoreError();
     }
-    this.olderKeyvs++;
+    this.#olderKeyvs++;
+    // Keyv 4 and 5 have other signatures for these methods. Without them, they call set() or delete() for
+    // each key.
+    Object.assign(this, { setMany: undefined, deleteMany: undefined });
     return this.#opts;
   }
 
+  /**
+   * Declares that the store accepts times of expiry. Only Keyv 6 reads this property, which is how the store
+   * detects that version. Throws `ERR_UNSUPPORTED` if a Keyv 4 or 5 uses the store.
+   */
+  get capabilities(): { expires: true } {
+    if (this.#olderKeyvs > 0) throw sharedStoreError();
+    this.#capabilityReads++;
+    return { expires: true };
+  }
+
   /** Resolves to the value of a key, or undefined if it is absent or has expired. */
-  async get<Value>(key: string): Promise<Value | undefined> {
+  async get<Value>(key: string, options?: { raw?: boolean }): Promise<Value | undefined> {
+    // cache-manager passes `raw` to what it takes for a Keyv. Its wrap() ignores an error from get(), but
+    // reports the error of the set() that follows.
+    if (options?.raw === true && this.#keyvs() === 0) this.#isInCacheManager = true;
+    if (this.#isInCacheManager) throw outsideKeyvError();
     const mapKeys = this.#keysOf(key);
     return this.#access.read(() => {
       const { map } = this.#access;
@@ -119,6 +142,32 @@ export abstract class CacheStore extends EventEmitter {
   async hasMany(keys: string[]): Promise<boolean[]> {
     const mapKeys = keys.map((key) => this.#keysOf(key));
     return this.#access.read(() => mapKeys.map((forms) => this.#hasAny(forms)));
+  }
+
+  /**
+   * Stores a value and resolves to true.
+   *
+   * @param expiry The time of expiry in Keyv 6, and the lifetime in Keyv 4 and 5, both in milliseconds. If it
+   *   is omitted, or a lifetime of 0, the entry does not expire.
+   * @throws `ERR_UNSUPPORTED` if cache-manager uses the store without a Keyv.
+   */
+  async set(key: string, value: unknown, expiry?: number): Promise<boolean> {
+    if (this.#olderKeyvs > 0) return this.#put(key, value, expiry || undefined);
+    if (this.#isInCacheManager) throw outsideKeyvError();
+    if (typeof expiry !== 'number') return this.#put(key, value, undefined);
+    if (expiry < EXPIRES_MIN && this.#keyvs() === 0) throw outsideKeyvError();
+    return this.#put(key, value, expiry - clockMs());
+  }
+
+  /** Stores several entries for Keyv 6, but not atomically. */
+  async setMany(entries: { key: string; value: unknown; expires?: number }[]): Promise<boolean[]> {
+    if (this.#keyvs() === 0 && entries.some((entry) => 'ttl' in entry)) throw outsideKeyvError();
+    return allChanges(entries.map(({ key, value, expires }) => this.set(key, value, expires)));
+  }
+
+  /** Deletes several keys for Keyv 6, but not atomically. Resolves to whether each was present. */
+  async deleteMany(keys: string[]): Promise<boolean[]> {
+    return allChanges(keys.map((key) => this.delete(key)));
   }
 
   /** Deletes a key. Resolves to true if it was present. */
@@ -156,16 +205,19 @@ export abstract class CacheStore extends EventEmitter {
   /** Does nothing. The log belongs to the application and stays open. */
   async disconnect(): Promise<void> {}
 
-  /** Returns the number of Keyv 4 or 5 instances that use this store. keyv.ts also counts Keyv 6. */
-  protected keyvs(): number {
-    return this.olderKeyvs;
+  /**
+   * Counts the Keyv instances that use this store. Each Keyv 6 both reads `capabilities` and adds an error
+   * listener. An application may also do either, so the smaller count is used.
+   */
+  #keyvs(): number {
+    return this.#olderKeyvs || Math.min(this.#capabilityReads, this.listenerCount('error'));
   }
 
   /**
    * Stores a value for `leftMs` milliseconds, or without expiry if `leftMs` is undefined. If `leftMs` is
    * zero or negative, the key is deleted instead.
    */
-  protected async put(key: string, value: unknown, leftMs: number | undefined): Promise<boolean> {
+  async #put(key: string, value: unknown, leftMs: number | undefined): Promise<boolean> {
     if (leftMs !== undefined && leftMs <= 0) return this.delete(key).then(() => true);
     const { map, log } = this.#access;
     const options = leftMs === undefined ? undefined : { ttlMs: ttlOf(leftMs) };
@@ -181,40 +233,9 @@ export abstract class CacheStore extends EventEmitter {
     return true;
   }
 
-  // cache-manager 5, which is not supported, calls the following methods on its store. They reject with an
-  // error that explains this, and are protected because they are not part of the store's interface.
-
-  protected async del(): Promise<never> {
-    throw outsideKeyvError();
-  }
-
-  protected async reset(): Promise<never> {
-    throw outsideKeyvError();
-  }
-
-  protected async mget(): Promise<never> {
-    throw outsideKeyvError();
-  }
-
-  protected async mset(): Promise<never> {
-    throw outsideKeyvError();
-  }
-
-  protected async mdel(): Promise<never> {
-    throw outsideKeyvError();
-  }
-
-  protected async keys(): Promise<never> {
-    throw outsideKeyvError();
-  }
-
-  protected async ttl(): Promise<never> {
-    throw outsideKeyvError();
-  }
-
   /** Whether keys are converted to strings, as Keyv's own stores do when they add the namespace. */
   get #hasTextKeys(): boolean {
-    return this.olderKeyvs === 0 && Boolean(this.#namespace);
+    return this.#olderKeyvs === 0 && Boolean(this.#namespace);
   }
 
   /** Returns the keys of the map that may hold the entry for `key`. */
@@ -257,15 +278,14 @@ function areUnambiguous(namespaces: (string | undefined)[]): namespaces is strin
 }
 
 /** Creates the error for a store that is used directly by cache-manager, or by an unsupported Keyv. */
-export function outsideKeyvError(): TangoError {
+function outsideKeyvError(): TangoError {
   const text =
-    'this store must be used through a Keyv. For cache-manager 6 or 7 (5 is not supported), pass ' +
-    'createKeyv(map) from tangolog/cache-manager to createCache. For keyv 4, 5 or 6, pass store(map) from ' +
-    'tangolog/keyv to new Keyv()';
+    'this store must be used through a Keyv. Pass createKeyv(map) from tangolog/cache-manager to ' +
+    'createCache, or store(map) from tangolog/keyv to new Keyv()';
   return new TangoError('ERR_UNSUPPORTED', text);
 }
 
-export function sharedStoreError(): TangoError {
+function sharedStoreError(): TangoError {
   const text =
     'this call is not supported on a store shared by Keyv instances with different namespaces or versions: ' +
     'call store(map) once for each Keyv; the stores can share the map';

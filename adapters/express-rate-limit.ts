@@ -3,6 +3,7 @@ import type { ClientRateLimitInfo, Store } from 'express-rate-limit';
 import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
 import { type GivenMap, newDate } from './maps.ts';
 import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
+import { checkVersion } from './supported-versions.ts';
 
 type HitMap = GivenMap<string, number>;
 
@@ -11,15 +12,18 @@ type HitMap = GivenMap<string, number>;
  * docs/guides/adapters.md.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ * @throws `ERR_UNSUPPORTED` if the installed version of express-rate-limit is not supported.
  */
 export function store(map: HitMap, options: LimitStoreOptions | undefined): TangoRateLimitStore;
 /**
  * Creates the `store` for one express-rate-limit limiter, with the default options.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map.
+ * @throws `ERR_UNSUPPORTED` if the installed version of express-rate-limit is not supported.
  */
 export function store(map: HitMap): TangoRateLimitStore;
 export function store(map: HitMap, options?: LimitStoreOptions): TangoRateLimitStore {
+  checkVersion('express-rate-limit');
   return new TangoRateLimitStore(new HitCounts(map, options));
 }
 

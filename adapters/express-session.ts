@@ -3,6 +3,7 @@ import { type SessionData, Store } from 'express-session';
 import type { Callback } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
 import type { SessionStoreOptions } from './options.ts';
+import { checkVersion } from './supported-versions.ts';
 import { WebSessions } from './web-sessions.ts';
 
 /**
@@ -10,11 +11,13 @@ import { WebSessions } from './web-sessions.ts';
  * expires. See docs/guides/adapters.md.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ * @throws `ERR_UNSUPPORTED` if the installed version of express-session is not supported.
  */
 export function store(
   map: GivenMap<string, string>,
   options?: SessionStoreOptions,
 ): TangoSessionStore {
+  checkVersion('express-session');
   return new TangoSessionStore(new WebSessions(map, options));
 }
 

@@ -5,6 +5,7 @@ import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from 
 import type { GivenMap } from './maps.ts';
 import { clockMs } from './maps.ts';
 import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
+import { checkVersion } from './supported-versions.ts';
 
 export type { LimitStoreOptions };
 
@@ -37,6 +38,7 @@ interface State {
  * `prefix`. See docs/guides/adapters.md.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ * @throws `ERR_UNSUPPORTED` if the installed version of `@fastify/rate-limit` is not supported.
  */
 export function store(
   map: HitMap,
@@ -46,9 +48,11 @@ export function store(
  * Creates the `store` for one registration of `@fastify/rate-limit`, with the default options.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map.
+ * @throws `ERR_UNSUPPORTED` if the installed version of `@fastify/rate-limit` is not supported.
  */
 export function store(map: HitMap): FastifyRateLimitStoreCtor;
 export function store(map: HitMap, options?: LimitStoreOptions): FastifyRateLimitStoreCtor {
+  checkVersion('@fastify/rate-limit');
   const counts = new HitCounts(map, options);
   return class extends LimitStore {
     constructor(limit: object) {

@@ -2,6 +2,7 @@
 import type { SessionStore } from '@fastify/session';
 import type { GivenMap } from './maps.ts';
 import type { SessionStoreOptions } from './options.ts';
+import { checkVersion } from './supported-versions.ts';
 import { WebSessions } from './web-sessions.ts';
 
 export type { SessionStoreOptions };
@@ -16,8 +17,10 @@ type Session = Parameters<SessionStore['set']>[1] & {
  * expires. Unlike the plugin's default store, it calls back asynchronously. See docs/guides/adapters.md.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ * @throws `ERR_UNSUPPORTED` if the installed version of `@fastify/session` is not supported.
  */
 export function store(map: GivenMap<string, string>, options?: SessionStoreOptions): SessionStore {
+  checkVersion('@fastify/session');
   const sessions = new WebSessions<Session>(map, options);
   return {
     get: (id, callback) =>

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict';
 import { createCache } from 'cache-manager';
 import { Keyv } from 'keyv';
-import { createKeyv, store as storeOfKeyv5 } from '../cache-manager.ts';
+import { Keyv as Keyv5 } from 'keyv-5';
+import { store as cacheManagerStore, createKeyv } from '../cache-manager.ts';
 import { store } from '../keyv.ts';
 import { type Cases, collect, HOUR_MS, letsEventLoopRun } from './contract.ts';
 
 const SHARED = { code: 'ERR_UNSUPPORTED', message: /once for each Keyv/ };
 
-const newKeyv5 = (options: object): ReturnType<typeof createKeyv> =>
-  Reflect.construct(createCache().stores[0].constructor, [options]);
+const newKeyv5 = (options: object): Keyv5 => new Keyv5(options);
 
 export const cacheCases: Cases = {
   async 'keyv: another thread reads every kind of value, serialized or not'({ sortedMaps }) {
@@ -135,17 +135,15 @@ export const cacheCases: Cases = {
   async 'keyv, cache-manager: rejects a store that is not wrapped in a Keyv'({ sortedMaps }) {
     const [map] = await sortedMaps();
     const expectedError = { code: 'ERR_UNSUPPORTED', message: /createKeyv/ };
-    for (const make of [store, storeOfKeyv5]) {
+    for (const make of [store, cacheManagerStore]) {
       const cache = (ttl = 0) => createCache({ stores: [make(map) as never], ...(ttl && { ttl }) });
       await assert.rejects(cache(HOUR_MS).set('a', 1), expectedError);
       await assert.rejects(
         cache().wrap('a', () => 1),
         expectedError,
       );
+      await assert.rejects(cache().mset([{ key: 'a', value: 1 }]), expectedError);
     }
-    const cache = createCache({ stores: [store(map) as never], ttl: HOUR_MS });
-    await assert.rejects(cache.mset([{ key: 'a', value: 1 }]), expectedError);
-    await assert.rejects(storeOfKeyv5(map).set('a', 1), expectedError);
     assert.equal(map.size, 0);
   },
 
@@ -157,7 +155,7 @@ export const cacheCases: Cases = {
     const older = newKeyv5({ store: own });
     await older.setMany([{ key: 'a', value: 1, ttl: HOUR_MS }]);
     assert.equal(map.expiresAt(['keyv', 'keyv:a']), Date.now() + HOUR_MS);
-    assert.equal(await createKeyv(map).get('a'), 1);
+    assert.equal(await newKeyv5({ store: store(map) }).get('a'), 1);
     assert.equal(await older.deleteMany(['a']), true);
     assert.throws(() => new Keyv(own), { code: 'ERR_UNSUPPORTED' });
     new Keyv(taken, { namespace: 'keyv' });
@@ -178,7 +176,7 @@ export const cacheCases: Cases = {
   },
 
   async 'keyv: instances of version 5 that share a store keep their keys apart'({ sortedMaps }) {
-    for (const make of [store, storeOfKeyv5]) {
+    for (const make of [store, cacheManagerStore]) {
       const [map] = await sortedMaps();
       const shared = make(map);
       const sharing = (namespace?: string, options = {}) =>
@@ -192,7 +190,7 @@ export const cacheCases: Cases = {
       await assert.rejects(users.clear(), SHARED);
       await assert.rejects(sharing('bare', { useKeyPrefix: false }).set('1', 'lost'), SHARED);
       assert.deepEqual([await users.get('1'), await orders.get('1')], ['a user', 'an order']);
-      assert.equal(await createKeyv(map, { namespace: 'users' }).get('1'), 'a user');
+      assert.equal(await newKeyv5({ store: make(map), namespace: 'users' }).get('1'), 'a user');
     }
   },
 
@@ -218,6 +216,23 @@ export const cacheCases: Cases = {
     assert.ok(await letsEventLoopRun(() => one.get('1')));
   },
 
+  async 'cache-manager: a value is stored in the map, through createKeyv or a Keyv'({
+    sortedMaps,
+  }) {
+    const [map] = await sortedMaps();
+    const options = { ttl: HOUR_MS, serialization: false } as const;
+    for (const keyv of [createKeyv(map, options), new Keyv(cacheManagerStore(map), options)]) {
+      keyv.on('error', assert.ifError);
+      const cache = createCache({ stores: [keyv] });
+      await cache.set('a', 7n);
+      const expires = Date.now() + HOUR_MS;
+      assert.deepEqual([...map], [[['', 'a'], { value: 7n, expires }]]);
+      assert.deepEqual([await cache.get('a'), map.expiresAt(['', 'a'])], [7n, expires]);
+      await cache.del('a');
+      assert.equal(map.size, 0);
+    }
+  },
+
   async 'cache-manager: threads share a computed value until it expires'({ sortedMaps, pass }) {
     const maps = await sortedMaps();
     const [one, other] = maps.map((map) =>
@@ -239,11 +254,13 @@ export const cacheCases: Cases = {
       createCache({ stores: [createKeyv(map, { namespace: `cache-${i}` })] }),
     );
     await other.set('a', 'other');
-    await one.mset(['a', 'b', 'c'].map((key, i) => ({ key, value: i, ttl: i * HOUR_MS })));
+    await one.mset(
+      ['a', 'b', 'c'].map((key, i) => ({ key, value: i, ...(i > 0 && { ttl: i * HOUR_MS }) })),
+    );
     pass(HOUR_MS);
     assert.deepEqual(await one.mget(['a', 'b', 'c']), [0, undefined, 2]);
     await one.mdel(['a']);
-    assert.deepEqual(await collect(one.stores[0].iterator!(undefined)), [['c', 2]]);
+    assert.deepEqual(await collect(one.stores[0].iterator()), [['c', 2]]);
     await one.clear();
     assert.deepEqual([await one.get('c'), await other.get('a')], [undefined, 'other']);
   },

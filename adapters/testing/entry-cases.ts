@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import { Keyv } from 'keyv';
+import { Keyv as Keyv5 } from 'keyv-5';
 import { TangoError } from '../../index.ts';
 import { TangoLevel } from '../abstract-level.ts';
 import * as cacheManager from '../cache-manager.ts';
@@ -42,8 +43,7 @@ export const entryCases: Cases = {
       assert.deepEqual(about.peerDependenciesMeta[peer], { optional: true });
       const subpath = `tangolog/${peer.replace('@fastify/', 'fastify-')}`;
       const imported = await import(subpath);
-      if ('require_module' in process.features)
-        assert.deepEqual({ ...require(subpath) }, { ...imported });
+      assert.deepEqual({ ...require(subpath) }, { ...imported });
     }
   },
 
@@ -94,7 +94,7 @@ export const entryCases: Cases = {
     });
     assert.deepEqual(state, { current: 7, ttl: HOUR_MS });
     assert.equal(await new Keyv(keyv.store(map), { namespace: 'users' }).get('a'), 1);
-    assert.equal(await cacheManager.createKeyv(map).get('a'), 2);
+    assert.equal(await new Keyv5({ store: cacheManager.store(map) }).get('a'), 2);
     assert.equal(await new TangoLevel(map).get('level'), 'value');
   },
 

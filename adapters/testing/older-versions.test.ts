@@ -89,7 +89,7 @@ testCases({ 'express-rate-limit': 'express-rate-limit-7' }, '^express-rate-limit
 testProgram('fastify-session', { '@fastify/session': 'fastify-session-10', ...FASTIFY_4 });
 testProgram('fastify-session', { '@fastify/session': 'fastify-session-11.1' });
 for (const keyv of ['keyv-4', 'keyv-5.0', 'keyv']) testProgram('keyv', { keyv });
-for (const alias of ['cache-manager-6.1', 'cache-manager-6']) {
+for (const alias of ['cache-manager-6.1', 'cache-manager-6', 'cache-manager-7']) {
   testProgram('cache-manager', { 'cache-manager': alias });
 }
 testProgram('cache-manager is rejected', { 'cache-manager': 'cache-manager-5' });

@@ -7,7 +7,7 @@ import { onlyIf } from '../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { open } from '../../tango-objects/tango.ts';
 import { OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
-import { emulatedSystem, Project } from '../../tools/systems/systems.ts';
+import { Project } from '../../tools/systems/systems.ts';
 import { CLI, run } from './testing/run-command.ts';
 
 const logs = new OpenedLogs();
@@ -161,7 +161,7 @@ onLinux('an import from a pipe removes a leftover only after it has succeeded', 
 
 for (const platform of ['darwin', 'win32'] as const) {
   onLinux(`${platform}: a backup leaves its source, and removes a leftover`, async () => {
-    using project = new Project(emulatedSystem(platform));
+    using project = new Project(platform);
     const [first, second] = ['first', 'second'].map((name) => join(project.folder, name));
     const source = await storeIn(join(first, 'backup.unfinished'));
     await storeIn(join(second, 'backup.unfinished'));

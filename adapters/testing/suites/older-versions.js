@@ -66,23 +66,14 @@ const PROGRAMS = {
   },
 
   async 'cache-manager is rejected'(map) {
-    const { caching } = await import('cache-manager');
     const { createKeyv, store } = await adapter('cache-manager');
-    const expected = refusal(/cache-manager 6 (and|or) 7/);
-    assert.throws(() => createKeyv(map), expected);
-    const cache = await caching(store(map));
-    await assert.rejects(cache.set('a', 1), expected);
-    await assert.rejects(
-      cache.wrap('a', async () => 1),
-      expected,
-    );
-    await assert.rejects(cache.del('a'), expected);
-    await assert.rejects(cache.reset(), expected);
+    for (const create of [createKeyv, store])
+      assert.throws(() => create(map), refusal(/cache-manager 6 to 8.* version=5/));
   },
 
   async 'abstract-level is rejected'(map) {
     const { TangoLevel } = await adapter('abstract-level');
-    assert.throws(() => new TangoLevel(map), refusal(/abstract-level 2 and 3/));
+    assert.throws(() => new TangoLevel(map), refusal(/abstract-level 2 to 3.* version=1/));
   },
 };
 

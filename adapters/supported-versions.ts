@@ -1,0 +1,47 @@
+/**
+ * The major versions of the packages that the adapters support. A major version may change what it expects
+ * of a store, and several packages ignore a store's errors, so a mismatch could lose writes silently.
+ */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { TangoError } from '../index.ts';
+
+/** The first and the last supported major version. docs/guides/adapters.md lists them. */
+const MAJORS = {
+  '@fastify/rate-limit': [9, 11],
+  '@fastify/session': [10, 11],
+  'abstract-level': [2, 3],
+  'cache-manager': [6, 8],
+  'express-rate-limit': [7, 8],
+  'express-session': [1, 1],
+  keyv: [4, 6],
+} as const;
+
+/**
+ * Throws ERR_UNSUPPORTED if the installed version of a package is not supported, or if the process has no
+ * free file descriptor. It accepts a package that it cannot find, which the application may have bundled.
+ */
+export function checkVersion(name: keyof typeof MAJORS): void {
+  const [first, last] = MAJORS[name];
+  const version = installedVersion(name);
+  const major = Number.parseInt(version ?? `${last}`, 10);
+  if (major >= first && major <= last) return;
+  const supported = first === last ? last : `${first} to ${last}`;
+  const text = `tangolog supports ${name} ${supported}, but another is installed: version=${version}`;
+  const remedy = `run \`npm install ${name}@${last}\`${major > last ? ', or upgrade tangolog' : ''}`;
+  throw new TangoError('ERR_UNSUPPORTED', `${text}; ${remedy}`);
+}
+
+/** Some packages do not export their package.json, and Bun has no findPackageJSON(). */
+function installedVersion(name: string): string | undefined {
+  for (const folder of createRequire(import.meta.url).resolve.paths(name) ?? []) {
+    try {
+      return JSON.parse(readFileSync(join(folder, name, 'package.json'), 'utf8')).version;
+    } catch (cause) {
+      if (['EMFILE', 'ENFILE'].includes(Object(cause).code))
+        throw new TangoError('ERR_UNSUPPORTED', `${name} cannot be read now: ${cause}`, { cause });
+    }
+  }
+  return undefined;
+}
