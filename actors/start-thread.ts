@@ -105,7 +105,7 @@ export function threadEntry(name: string): URL {
 }
 
 /** Like threadEntry(), for a CommonJS file: `.cts` in the sources and `.cjs` in dist. */
-export function commonJsEntry(name: string): string {
+function commonJsEntry(name: string): string {
   return threadEntry(name).href.replace(/\.(\w+)$/, '.c$1');
 }
 

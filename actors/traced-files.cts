@@ -4,7 +4,7 @@
  * are loaded with require(), which may select other files of a package than `import` does.
  */
 require.resolve('../runtime/log-worker.js');
-require.resolve('../tango-objects/pool/pool-entry.cjs');
+require.resolve('../tango-objects/pool/pool-worker.js');
 require.resolve('../actors/cwd-fallback.cjs');
 
 require.resolve('comlink/dist/umd/comlink.js');

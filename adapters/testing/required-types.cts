@@ -6,14 +6,14 @@ declare const expressLimit: typeof import('express-rate-limit');
 declare const expressSession: typeof import('express-session');
 declare const fastify: typeof import('fastify');
 declare const keyv: typeof import('keyv');
-declare const tangolog: typeof import('../../index.cts');
-declare const forLevel: typeof import('../required/abstract-level.cts');
+declare const tangolog: typeof import('../../index.ts');
+declare const forLevel: typeof import('../abstract-level.ts');
 declare const forCacheManager: typeof import('../required/cache-manager.cts');
-declare const forExpressLimit: typeof import('../required/express-rate-limit.cts');
-declare const forExpressSession: typeof import('../required/express-session.cts');
-declare const forFastifyLimit: typeof import('../required/fastify-rate-limit.cts');
-declare const forFastifySession: typeof import('../required/fastify-session.cts');
-declare const forKeyv: typeof import('../required/keyv.cts');
+declare const forExpressLimit: typeof import('../express-rate-limit.ts');
+declare const forExpressSession: typeof import('../express-session.ts');
+declare const forFastifyLimit: typeof import('../fastify-rate-limit.ts');
+declare const forFastifySession: typeof import('../fastify-session.ts');
+declare const forKeyv: typeof import('../keyv.ts');
 
 void tangolog.open().then(async (tango) => {
   const secret = '';
@@ -21,8 +21,9 @@ void tangolog.open().then(async (tango) => {
   cacheManager.createCache({
     stores: [forCacheManager.createKeyv(await tango.sortedMap('b'), { namespace: 'a', ttl: 5 })],
   });
-  const level: import('../required/abstract-level.cts').TangoLevel<string, number> =
-    new forLevel.TangoLevel(tango.sortedMap('c'));
+  const level: import('../abstract-level.ts').TangoLevel<string, number> = new forLevel.TangoLevel(
+    tango.sortedMap('c'),
+  );
   await level.put('key', 1);
   expressLimit.rateLimit({ store: forExpressLimit.store(await tango.map('d')) });
   expressSession({ secret, store: forExpressSession.store(await tango.map<string, string>('e')) });

@@ -2,7 +2,7 @@
 
 import type { Piscina } from 'piscina';
 import { Conditions } from '../../actors/conditions.ts';
-import { commonJsEntry, requirePackage } from '../../actors/start-thread.ts';
+import { requirePackage, threadEntry } from '../../actors/start-thread.ts';
 import { abortedError, invalid } from '../../common/arguments.ts';
 import { isError } from '../../common/sandbox.ts';
 import { stackOf, TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
@@ -74,7 +74,7 @@ export class PoolThreads {
     const { module, minThreads, maxThreads, idleTimeoutMs, worker } = options;
     this.#placementSymbol = Pool.queueOptionsSymbol;
     this.#piscina = new Pool({
-      filename: commonJsEntry('tango-objects/pool/pool-entry'),
+      filename: threadEntry('tango-objects/pool/pool-worker').href,
       minThreads,
       maxThreads,
       idleTimeout: idleTimeoutMs,

@@ -29,10 +29,7 @@ export class LoadedTasks {
     for (const [, value] of this.#exports()) if (types.isPromise(value)) value.catch(() => {});
   }
 
-  /**
-   * Waits for `imported`, the result of import(url), and falls back to require(). piscina uses the opposite
-   * order, which can crash Node 20 (pool-entry.cts).
-   */
+  /** Waits for `imported`, the result of import(url), and falls back to require(). */
   static async load(url: string, imported: Promise<Exports>): Promise<LoadedTasks> {
     return new LoadedTasks(url, await imported.catch((cause) => requireInstead(url, cause)));
   }

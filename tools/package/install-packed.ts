@@ -25,7 +25,7 @@ export async function installPacked(project: string, others: readonly string[]):
 }
 
 /**
- * Lists the files that npm would pack. It packs a copy without scripts, because npm 10 always runs
+ * Lists the files that npm would pack. It packs a copy without scripts, because npm runs
  * `prepare`, which deletes the folder that the tests run from.
  */
 async function packedFiles(): Promise<string[]> {

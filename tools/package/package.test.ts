@@ -10,8 +10,8 @@ import { dirname, join, posix } from 'node:path';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inLongRun, someOf } from '../../shared-memory/testing/amounts.ts';
-import { importsOf } from '../tidy/source-tree.ts';
+import { inLongRun, onlyIf, someOf } from '../../shared-memory/testing/amounts.ts';
+import { findRoot, importsOf } from '../tidy/source-tree.ts';
 import { installPacked } from './install-packed.ts';
 import { PROGRAMS } from './programs.ts';
 
@@ -25,6 +25,9 @@ const {
   peerDependencies?: object;
   peerDependenciesMeta?: Record<string, { optional?: boolean }>;
 };
+
+const OLDEST_COMPILER = 'tools/package/test-runners/node_modules/typescript/bin/tsc';
+const TYPED_PROGRAMS = Object.keys(PROGRAMS).filter((name) => name.endsWith('ts'));
 
 const packed = suite('the packed package');
 
@@ -46,7 +49,7 @@ function run(file: string, args: readonly string[], cwd = project): Promise<stri
 packed.before(async () => {
   project = mkdtempSync(join(tmpdir(), 'tangolog-package-'));
   installed = join(project, 'node_modules', 'tangolog');
-  files = await installPacked(project, ['@types']);
+  files = await installPacked(project, ['@types', 'cache-manager', 'keyv']);
   for (const [path, text] of Object.entries(PROGRAMS)) writeFileSync(join(project, path), text);
 });
 
@@ -110,30 +113,22 @@ packed('includes the command line', async () => {
 packed('has types for both kinds of module, without extra settings', async () => {
   const compiler = join(dirname(require.resolve('typescript/package.json')), 'bin', 'tsc');
   const settings = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext'];
-  await run(process.execPath, [compiler, ...settings, 'types.mts', 'types.cts', 'workload.mts']);
+  await run(process.execPath, [compiler, ...settings, ...TYPED_PROGRAMS]);
 });
 
-packed('has types that TypeScript 5.4 and later can read with any settings', () => {
-  const unreadable = [
-    // Typed arrays and built-in iterators gained type parameters in later versions.
-    /\b(?:\w+\dArray|\w*IterableIterator)<[^<>]*(?:ArrayBuffer\w*|, \w+)>/,
-    // A default import needs esModuleInterop, which was off by default for CommonJS.
-    /^import (?:type )?\w+(?:, .*)? from ['"]node:/m,
-  ];
-  const found = files.filter((path) => {
-    if (!/\.d\.c?ts$/.test(path)) return false;
-    const text = readFileSync(join(installed, path), 'utf8');
-    return unreadable.some((one) => one.test(text));
-  });
-  assert.equal(found, []);
-});
-
-packed('declares the same values for require() as for import', async () => {
-  const names = Object.keys(await import('tangolog')).sort();
-  const text = readFileSync(join(installed, 'dist', 'index.d.cts'), 'utf8');
-  const declared = [...text.matchAll(/^export declare const (\w+):/gm)].map(([, name]) => name);
-  assert.equal(declared.sort(), names);
-});
+// `node10`, the default for `commonjs` in this version, ignores `exports` and reads `typesVersions`.
+for (const module of ['nodenext', 'node20', 'commonjs']) {
+  onlyIf(process.env.RUNNERS === '1', packed)(
+    `has types for TypeScript 5.9: ${module}`,
+    async () => {
+      const compiler = join(findRoot(import.meta.dirname), OLDEST_COMPILER);
+      const settings = ['--noEmit', '--strict', '--target', 'es2022', '--module', module];
+      // The declarations of cache-manager need this setting, which the other values of `module` imply.
+      settings.push('--esModuleInterop');
+      await run(process.execPath, [compiler, ...settings, ...TYPED_PROGRAMS]);
+    },
+  );
+}
 
 packed('its classes have the names under which they are exported', async () => {
   const values: Record<string, { readonly name: string }> = await import('tangolog');

@@ -129,6 +129,18 @@ export default defineWorkload({
   },
 });
 `,
+  'adapters.cts': `import { createCache } from 'cache-manager';
+import { Keyv } from 'keyv';
+import { open } from 'tangolog';
+import { createKeyv } from 'tangolog/cache-manager';
+import { store } from 'tangolog/keyv';
+export async function main() {
+  const map = await (await open()).sortedMap('cache');
+  // @ts-expect-error: a misspelled option
+  createKeyv(map, { namespce: 'a' });
+  return createCache({ stores: [createKeyv(map, { namespace: 'a', ttl: 5 }), new Keyv(store(map))] });
+}
+`,
   'types.mts': `import { ${NAMES} } from 'tangolog';\n${TYPES}`,
   'types.cts': `import { ${NAMES} } from 'tangolog';\n${TYPES}`,
 };
