@@ -77,6 +77,7 @@ export type {
 export type {
   IndexRangeOptions,
   IndexValueOptions,
+  KeyBound,
   KeyIterator,
   RangeIterator,
   RangeOptions,
@@ -155,3 +156,4 @@ export {
   type UpgradeStep,
 } from './tango-objects/tango.ts';
 export { TangoSnapshot } from './tango-objects/tango-snapshot.ts';
+export type { UpgradeOptions } from './tango-objects/upgrades/upgrade.ts';

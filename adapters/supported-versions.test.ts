@@ -14,7 +14,7 @@ const ROW = /^\| \[`tangolog\/([\w-]+)`\]\S+ \| (\S+) ([\d, ]+) \|/gm;
 
 const versions = suite('supported versions');
 
-/** Copies the adapters, and returns their folder. It has no packages, but its parent has the real packages. */
+/** Copies the adapters, and returns their folder. The real packages are in a folder above it. */
 function copyAdapters(): string {
   const outer = temporaryDirectory();
   const folder = join(outer, 'project', 'adapters');

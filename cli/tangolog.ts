@@ -1,4 +1,5 @@
 /** The `tangolog` program. The build writes dist/bench/tangolog.js, which calls main(). */
+
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { Socket } from 'node:net';
@@ -7,6 +8,7 @@ import type { BenchOptions } from '../bench/experiments/bench-command.ts';
 import { runCommand } from '../bench/run/run-command.ts';
 import { simulateCommand } from '../bench/simulate/simulate-command.ts';
 import { hint, show } from '../common/arguments.ts';
+import { pathArgument } from '../common/paths.ts';
 import { UsageError } from '../common/text/option-values.ts';
 import { storeCommands } from './store-tools/store-commands.ts';
 
@@ -127,7 +129,7 @@ function experimentsCommand(onExit: (code: number) => void): Command {
     .option('--list', 'only list the experiments and the workloads')
     .option('--quick', 'a smoke test with small sizes; the results are not meaningful')
     .option('--full', 'all points and sizes; an experiment can take many minutes')
-    .option('--json <file>', 'also write the results to a file')
+    .option('--json <file>', 'also write the results to a file', pathArgument)
     .addHelpText('after', SWEEP_HELP)
     .action(async (names: string[], options: BenchOptions) => {
       onExit(await runExperiments(names, options));

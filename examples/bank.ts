@@ -31,7 +31,7 @@ export class Bank extends TangoObject<Transfer> {
    * A transaction that reads the sum conflicts with every transfer.
    */
   get total(): number {
-    return this.query(() => [...this.#balances.values()].reduce((sum, value) => sum + value, 0));
+    return this.query(() => this.#balances.values().reduce((sum, value) => sum + value, 0));
   }
 
   /** Rejects an invalid amount before anything is appended. */

@@ -16,7 +16,7 @@ export default {
     };
   },
   async verify({ tango, operations }) {
-    const sum = [...(await tango.map('counters')).values()].reduce((a, b) => a + b);
+    const sum = (await tango.map('counters')).values().reduce((a, b) => a + b);
     if (sum !== operations) throw new Error(`increments were lost: ${sum} of ${operations}`);
   },
 };

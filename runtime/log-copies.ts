@@ -1,5 +1,5 @@
 /** The calls that copy a log: `tango.backup()` and `tango.migrate()`. Each loads its code on demand. */
-import { checkInteger, invalid } from '../common/arguments.ts';
+import { checkInteger, checkSignal, invalid } from '../common/arguments.ts';
 import { withUnknownOutcome } from '../common/tango-error.ts';
 import { inRootContext } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
@@ -45,7 +45,7 @@ export class LogCopies {
     this.#log = { client, source, backend, run: on.run, recordLoss: recordLossInMemory };
   }
 
-  async backUp(directory: string, options: BackupOptions | undefined): Promise<number> {
+  async backUp(directory: string | URL, options: BackupOptions | undefined): Promise<number> {
     const { views, openState, openCopy, settled, track, run } = this.#on;
     const to = checkDirectory(directory);
     const { history = true, incremental = false, keepMs = KEEP_MS } = options ?? {};
@@ -56,19 +56,22 @@ export class LogCopies {
       if (keepMs !== Infinity) checkInteger('keepMs', keepMs, 0, Number.MAX_SAFE_INTEGER);
       openState.checkWritable();
     }
+    const signal = checkSignal(options?.signal);
     return track(async () => {
-      await settled();
+      await unlessAborted(settled(), signal);
+      checkSignal(signal);
       // Fetch the entries of other processes. Do not play them: a damaged object must not prevent a backup.
       const { upstream, sharedStore } = this.#log.client;
       const synced = upstream && run(upstream.sync());
       // If etcd is lost, this process's copy may be the only one, so it must still be possible to save it.
-      await (sharedStore || incremental ? synced : synced?.catch(() => {}));
-      if (incremental) return this.#step(to, keepMs);
+      if (synced)
+        await unlessAborted(sharedStore || incremental ? synced : synced.catch(() => {}), signal);
+      if (incremental) return this.#step(to, keepMs, signal);
       const { backUp } = await inRootContext(() => import('./store/backup.ts'));
-      if (history) return backUp(this.#log, to);
+      if (history) return backUp({ ...this.#log, signal }, to);
       const { stateBackup } = await inRootContext(() => import('./state-backup.ts'));
-      const state = stateBackup(views, openCopy);
-      return inRootContext(() => backUp({ ...this.#log, state }, to));
+      const state = stateBackup(views, openCopy, signal);
+      return inRootContext(() => backUp({ ...this.#log, state, signal }, to));
     });
   }
 
@@ -92,17 +95,18 @@ export class LogCopies {
     });
   }
 
-  async #step(to: string, keepMs: number): Promise<number> {
+  async #step(to: string, keepMs: number, signal: AbortSignal | undefined): Promise<number> {
     const { parts, openState, leftLog } = this.#on;
     const module = await inRootContext(() => import('./store/incremental/incremental-backup.ts'));
     if (leftLog.aborted) throw openState.closedError();
+    checkSignal(signal);
     const [name, onProgress] = [parts.handle.registrar.path, () => this.progress++];
     const backup =
       this.#incremental.get(to) ?? new module.IncrementalBackup(this.#log, to, name, onProgress);
     this.#incremental.set(to, backup);
     // A stalled step may outlast close(), and may still complete.
-    const step = inRootContext(() => backup.step(keepMs));
-    return unlessAborted(step, leftLog).catch((error) => {
+    const step = inRootContext(() => backup.step(keepMs, signal));
+    return unlessAborted(unlessAborted(step, signal, true), leftLog).catch((error) => {
       throw leftLog.aborted ? withUnknownOutcome(openState.closedError()) : error;
     });
   }

@@ -52,7 +52,7 @@ import { TangoQueue } from './queue/tango-queue.ts';
 import { TangoRegister } from './register/tango-register.ts';
 import { TangoSet } from './set/tango-set.ts';
 import { TangoSnapshot } from './tango-snapshot.ts';
-import { isInStep, upgrade } from './upgrades/upgrade.ts';
+import { isInStep, type UpgradeOptions, upgrade } from './upgrades/upgrade.ts';
 
 /** How long close() waits for pool tasks to finish (docs/guides/pools.md). */
 const DRAIN_MS_MAX = 5000;
@@ -68,7 +68,8 @@ export interface ExportOptions {
 
 /**
  * One step of {@link Tango.upgrade}. It receives the connection on which `upgrade` was called, and a `signal`
- * that is aborted if the thread's session expires, after which another thread may be running the step.
+ * that is aborted with {@link UpgradeOptions.signal}, or if the thread's session expires. After an expiry,
+ * another thread may be running the step.
  */
 export type UpgradeStep = (tango: Tango, context: { readonly signal: AbortSignal }) => unknown;
 
@@ -361,9 +362,10 @@ export class Tango extends RuntimeTango {
    * Later steps and the program may open a step's objects with other options or a newer class. The instance
    * that the step opened then fails with `ERR_CLOSED`.
    *
+   * @throws `ERR_ABORTED` if `signal` is aborted.
    * @throws `ERR_OLD_VERSION` if the log has completed or begun more steps than `steps` has.
    * @throws `ERR_SESSION_EXPIRED` if this thread's session expired during a step, which then does not count.
-   * @throws `ERR_INVALID_ARGUMENT` if `steps` is not an array of functions.
+   * @throws `ERR_INVALID_ARGUMENT` if `steps` is not an array of functions, or an option is invalid.
    * @throws `ERR_UNSUPPORTED` inside a transaction or a step.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
@@ -373,9 +375,9 @@ export class Tango extends RuntimeTango {
    * console.log((await tango.map('config')).get('port')); // 8080
    * ```
    */
-  upgrade(steps: readonly UpgradeStep[]): Promise<void> {
+  upgrade(steps: readonly UpgradeStep[], options: UpgradeOptions = {}): Promise<void> {
     if (this.world.transactions.isInBody) throw inTransactionError('tango.upgrade()');
-    return timeSliced(upgrade<Tango>(this, this.world.directory, steps));
+    return timeSliced(upgrade<Tango>(this, this.world.directory, steps, options));
   }
 
   /** @internal */
@@ -424,7 +426,7 @@ export class Tango extends RuntimeTango {
    * for await (const line of tango.export({ objects: ['users'] })) console.log(line.trimEnd());
    * ```
    */
-  export(options: ExportOptions = {}): AsyncIterable<string> {
+  export(options: ExportOptions = {}): AsyncIterableIterator<string> & AsyncDisposable {
     checkKeys('export', options, ['objects']);
     const { objects } = options;
     if (objects === undefined) return this.#export(undefined);
@@ -433,7 +435,7 @@ export class Tango extends RuntimeTango {
     return this.#export(new Set(Array.from(objects, checkName)));
   }
 
-  async *#export(names: ReadonlySet<string> | undefined): AsyncIterable<string> {
+  async *#export(names: ReadonlySet<string> | undefined): AsyncGenerator<string> {
     const { exportOpenLog } = await timeSliced(
       inRootContext(() => import('./export/running-export.ts')),
     );

@@ -5,10 +5,12 @@
  *   rate          1.20 M/s    1.45 M/s    1.21 (1.15–1.27)                  clients=2 window=16
  *   latency p99   12.1 µs     12.4 µs     no difference seen (0.95–1.11)    clients=2 window=16
  */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { show } from '../../common/arguments.ts';
+import { pathArgument } from '../../common/paths.ts';
 import { count, percent } from '../../common/text/numbers.ts';
 import { flagOf, UsageError } from '../../common/text/option-values.ts';
 import { textTable } from '../../common/text/table.ts';
@@ -51,8 +53,8 @@ export function compareCommand(): Command {
   return new Command('compare')
     .summary('compare two sweeps')
     .description('shows which results of two `bench --out` folders differ by more than noise')
-    .argument('<A>', 'folder of the first sweep')
-    .argument('<B>', 'folder of the second sweep')
+    .argument('<A>', 'folder of the first sweep', pathArgument)
+    .argument('<B>', 'folder of the second sweep', pathArgument)
     .option('--anyway', 'compare them even if they ran on different machines')
     .action(async (a: string, b: string, options: CompareOptions) => {
       await compareFolders(a, b, console.log, options);

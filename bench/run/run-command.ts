@@ -1,10 +1,12 @@
 /** The `tangolog run` command: its options, their validation, and its help. */
+
 import { availableParallelism } from 'node:os';
 import { Command, Option } from 'commander';
 import { STREAMS_PER_ENTRY_MAX } from '../../actors/config.ts';
 import { nominalBytes } from '../../actors/log-memory.ts';
 import { actorThreadsFor } from '../../actors/placement.ts';
 import { interruptible } from '../../common/interrupts.ts';
+import { pathArgument } from '../../common/paths.ts';
 import { count, grouped } from '../../common/text/numbers.ts';
 import {
   type Bounds,
@@ -109,6 +111,7 @@ export function runCommand(): Command {
   command.option(
     '--directory <path>',
     'money: store the accounts on disk, and continue with any existing accounts',
+    pathArgument,
   );
   command.option('--no-faults', 'do not kill threads during the load');
   command.addHelpText('after', HELP);

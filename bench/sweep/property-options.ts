@@ -1,6 +1,8 @@
 /** The options `-P FILE` and `-p name=value`, which set a workload's properties as they do in YCSB. */
+
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
+import { pathArgument } from '../../common/paths.ts';
 import { UsageError } from '../../common/text/option-values.ts';
 import type { KnobLists, Values } from './trial.ts';
 
@@ -32,8 +34,9 @@ const UTF_16_BY_MARK: Readonly<Record<string, string>> = { fffe: 'utf-16le', fef
 
 export function addPropertyOptions(command: Command): void {
   const collect = (text: string, earlier: string[] = []): string[] => [...earlier, text];
+  const collectPath = (text: string, earlier?: string[]) => collect(pathArgument(text), earlier);
   command
-    .option('-P, --property-file <file>', 'a workload file of YCSB; may be repeated', collect)
+    .option('-P, --property-file <file>', 'a workload file of YCSB; may be repeated', collectPath)
     .option(
       '-p, --property <name=value>',
       'a property of YCSB, which overrides the files; a flag overrides both; may be repeated',

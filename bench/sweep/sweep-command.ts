@@ -4,6 +4,7 @@
  */
 
 import { Command, Option } from 'commander';
+import { pathArgument } from '../../common/paths.ts';
 import { NO_ESCAPE_FLAG } from '../../common/text/csv.ts';
 import {
   type Bounds,
@@ -238,7 +239,11 @@ function addCommonOptions(command: Command): Command {
       'seed for the order of the trials (default: random)',
       integerOption('--seed', SEED),
     )
-    .option('--out <folder>', 'a new folder for results.csv, run.json, histograms and report.html')
+    .option(
+      '--out <folder>',
+      'a new folder for results.csv, run.json, histograms and report.html',
+      pathArgument,
+    )
     .option(...NO_ESCAPE_FLAG)
     .option('--quick', 'a smoke test with one very short trial per point');
 }

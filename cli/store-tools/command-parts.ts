@@ -1,4 +1,5 @@
 /** The argument checks, error messages and output that the store commands share. */
+import { pathArgument } from '../../common/paths.ts';
 import type { TangoError, TangoErrorCode } from '../../common/tango-error.ts';
 import { UsageError } from '../../common/text/option-values.ts';
 
@@ -17,7 +18,7 @@ export type Remedies = Partial<Record<TangoErrorCode, string>>;
  * set it.
  */
 export function directoryOf(text: string): string {
-  if (text !== '') return text;
+  if (text !== '') return pathArgument(text);
   throw new UsageError('the directory path must not be empty');
 }
 

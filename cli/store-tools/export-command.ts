@@ -1,7 +1,9 @@
 /** The command `tangolog export`, which writes either all objects or, with `--map`, CSV or JSON records. */
+
 import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
 import { descriptorAt } from '../../common/descriptors.ts';
+import { pathArgument } from '../../common/paths.ts';
 import { NO_ESCAPE_FLAG } from '../../common/text/csv.ts';
 import { count } from '../../common/text/numbers.ts';
 import { UsageError, wordOption } from '../../common/text/option-values.ts';
@@ -27,7 +29,11 @@ export function exportCommand(onExit: (code: number) => void): Command {
     .summary('write a store as JSON lines, or a map as CSV')
     .description('writes all objects or one map of a store on disk, without modifying the store')
     .argument('<dir>', parts.DIRECTORY_HELP, parts.directoryOf)
-    .argument('[file]', 'output file, written atomically; standard output if omitted or -')
+    .argument(
+      '[file]',
+      'output file, written atomically; standard output if omitted or -',
+      pathArgument,
+    )
     .option('--gzip', 'compress the output (implied by a file name that ends in .gz)')
     .option('--map <name>', 'write only this map, for other tools', nameOption('--map'))
     .option('--format <name>', 'csv or jsonl (default: by the file name, or jsonl)', formatOf)

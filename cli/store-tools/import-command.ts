@@ -1,8 +1,10 @@
 /** The command `tangolog import`, which reads either an export or, with `--map`, CSV or JSON records. */
+
 import { statSync } from 'node:fs';
 import { Command } from 'commander';
 import { show } from '../../common/arguments.ts';
 import { interruptible, SIGNALS } from '../../common/interrupts.ts';
+import { pathArgument } from '../../common/paths.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { count } from '../../common/text/numbers.ts';
 import { bytesOption, UsageError } from '../../common/text/option-values.ts';
@@ -43,7 +45,11 @@ export function importCommand(): Command {
     .summary('load an export, CSV or JSON into a store')
     .description('creates a store from an export, or a map from CSV or JSON, atomically')
     .argument('<dir>', 'directory for the store, created if necessary', directoryOf)
-    .argument('[file]', 'input file, optionally gzipped; standard input if omitted or -')
+    .argument(
+      '[file]',
+      'input file, optionally gzipped; standard input if omitted or -',
+      pathArgument,
+    )
     .option(
       '--log-bytes <size>',
       "size limit of a new store, such as 512MiB (default: the export's limit, usually none)",

@@ -20,7 +20,7 @@ const SMALL_UNIT_BYTES = 384 * MIB;
  * ERR_OUT_OF_MEMORY if that fails too.
  */
 export function allocateLogBuffers(given: LogSizes): LogBuffers {
-  // Node reports the absence of a limit as 0, as undefined, or as a number near 2^63 or 2^64.
+  // Node reports the absence of a limit as 0, or as a number near 2^63 or 2^64.
   const memoryLimit = process.constrainedMemory?.();
   const sizes = memoryLimit > 0 && memoryLimit < 2 ** 53 ? { ...given, memoryLimit } : given;
   try {

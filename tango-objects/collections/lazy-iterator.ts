@@ -6,24 +6,16 @@
 /** Marks the end of an iteration. A symbol is needed because undefined is a valid element. */
 export const END = Symbol('end');
 
-export class LazyIterator<T> implements IterableIterator<T> {
-  static {
-    // Inherit from Iterator.prototype, which has map(), take(), toArray() and so on.
-    Object.setPrototypeOf(LazyIterator.prototype, Iterator.prototype);
-  }
-
+export class LazyIterator<T> extends Iterator<T, undefined> {
   readonly #nextValue: () => T | typeof END;
 
   constructor(nextValue: () => T | typeof END) {
+    super();
     this.#nextValue = nextValue;
   }
 
-  next(): IteratorResult<T> {
+  next(): IteratorResult<T, undefined> {
     const value = this.#nextValue();
     return value === END ? { value: undefined, done: true } : { value, done: false };
-  }
-
-  [Symbol.iterator](): this {
-    return this;
   }
 }

@@ -113,7 +113,7 @@ test('a string from a query retains only a few hundred bytes', async () => {
   await withStore(directory, async (tango) => {
     const map = await itemsOf(tango);
     const firstKey = () => map.keys({ index: 'group', equals: 0 }).next().value;
-    const firstText = () => map.range({ index: 'group' }).next().value[1].text;
+    const firstText = () => map.range({ index: 'group' }).next().value![1].text;
     for (const read of [firstKey, firstText]) {
       const before = heapBytes();
       const strings = Array.from({ length: 5000 }, read);

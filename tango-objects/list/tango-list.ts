@@ -196,13 +196,13 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   /** Iterates over the elements as they are at this call. Later changes do not affect the iterator. */
-  values(): IterableIterator<T> {
+  values(): ArrayIterator<T> {
     checkNoRange('list.values', arguments);
     return this.#iterator((value) => value);
   }
 
   /** Iterates over `[index, element]` pairs as they are at this call. See {@link values}. */
-  entries(): IterableIterator<[number, T]> {
+  entries(): ArrayIterator<[number, T]> {
     checkNoRange('list.entries', arguments);
     return this.#iterator((value, index) => [index, value]);
   }
@@ -219,7 +219,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   /** Iterates over the elements as they are at this call. See {@link values}. */
-  [Symbol.iterator](): IterableIterator<T> {
+  [Symbol.iterator](): ArrayIterator<T> {
     return this.values();
   }
 
@@ -383,7 +383,7 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     });
   }
 
-  #iterator<E>(pick: (value: T, index: number) => E): IterableIterator<E> {
+  #iterator<E>(pick: (value: T, index: number) => E): ArrayIterator<E> {
     this.ready();
     const elements = this.#elements;
     this.#elements = elements.fork();

@@ -4,6 +4,7 @@
  * private views ("copies") from the log, so the dashboard also works in a thread that has opened nothing.
  * docs/operations/dashboard.md states the limits.
  */
+import { firstOf } from '../../runtime/objects/base/inspection.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject, listObjects } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
@@ -189,13 +190,4 @@ function jobsRow(jobs: unknown): JobsRow | undefined {
 function firstRows<R extends { readonly name: string }>(all: readonly R[], limit: number): Rows<R> {
   const rows = all.slice(0, limit).sort((a, b) => (a.name < b.name ? -1 : 1));
   return { rows, hasMore: all.length > limit };
-}
-
-function firstOf<T>(all: Iterable<T>, limit: number): T[] {
-  const first: T[] = [];
-  for (const one of all) {
-    if (first.length === limit) break;
-    first.push(one);
-  }
-  return first;
 }

@@ -127,7 +127,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   /** Iterates over the elements as they are at this call, oldest first, without removing them. */
-  values(): IterableIterator<T> {
+  values(): ArrayIterator<T> {
     checkNoRange('queue.values', arguments);
     this.ready();
     const elements = this.#elements as Stored<T>[];
@@ -145,7 +145,7 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
   }
 
   /** Iterates over the elements as they are at this call. See {@link values}. */
-  [Symbol.iterator](): IterableIterator<T> {
+  [Symbol.iterator](): ArrayIterator<T> {
     return this.values();
   }
 

@@ -132,7 +132,7 @@ test('a lasting error disables no other object, and the map recovers without a c
     for (const key of [300, 500]) throws(() => map.get(key), FAILED);
     equal(counter.value, 0);
   }
-  const bad = fs.readFileSync(join(directory, 'log')).indexOf('<400 0>') - 4;
+  const bad = fs.readFileSync(join(`${directory}`, 'log')).indexOf('<400 0>') - 4;
   {
     using _failure = failReads((at, length) => at <= bad && bad < at + length);
     throws(() => map.get(400), FAILED);

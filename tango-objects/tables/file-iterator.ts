@@ -23,19 +23,24 @@ export function entryIterator<T>(
 }
 
 /** Wraps an iterable in a generator, which has return() and throw(), so that leaving a loop closes it. */
-export function closable<T>(values: Iterable<T>): IterableIterator<T> {
+export function closable<T>(values: Iterable<T>): IteratorObject<T, undefined> {
   const generator = generatorOf(values);
   if (!(values instanceof FileIterator)) return generator;
-  const { next } = generator;
+  const { next, return: end } = generator;
   // A generator that has thrown would report its end, as if there were no more entries.
   generator.next = () => {
     values.throwIfFailed();
     return next.call(generator);
   };
+  // A generator that has not started would skip its `finally` block.
+  generator.return = (value) => {
+    values[Symbol.dispose]();
+    return end.call(generator, value);
+  };
   return generator;
 }
 
-function* generatorOf<T>(values: Iterable<T>): Generator<T> {
+function* generatorOf<T>(values: Iterable<T>): Generator<T, undefined> {
   try {
     yield* values;
   } finally {
@@ -50,7 +55,7 @@ export function seekIn(iterator: Iterator<unknown>, seek: () => void): void {
 }
 
 /** Pins the log until it has ended or is disposed of. A `break` does neither, because it can be resumed. */
-class FileIterator<T> extends LazyIterator<T> implements Disposable {
+class FileIterator<T> extends LazyIterator<T> {
   readonly #pin: TablePin | undefined;
   #isPinned = false;
   /** A failed read may leave the cursor beyond an entry. Only a seek can then continue without a gap. */
@@ -62,7 +67,7 @@ class FileIterator<T> extends LazyIterator<T> implements Disposable {
     this.#use();
   }
 
-  override next(): IteratorResult<T> {
+  override next(): IteratorResult<T, undefined> {
     this.throwIfFailed();
     this.#use();
     try {
@@ -88,7 +93,7 @@ class FileIterator<T> extends LazyIterator<T> implements Disposable {
     }
   }
 
-  [Symbol.dispose](): void {
+  override [Symbol.dispose](): void {
     if (this.#isPinned) this.#pin?.remove();
     this.#isPinned = false;
   }

@@ -85,6 +85,26 @@ test('a break ends the pin only if the iterator cannot be resumed, and a seek re
   ok(isPinned());
 });
 
+test('`using` ends the pin of each kind of iterator, whether or not it has advanced', async () => {
+  const { map, memory } = await openStore();
+  const kinds: (() => IteratorObject<unknown>)[] = [
+    () => map.entries(),
+    () => map.keys(),
+    () => map.values(),
+    () => map.range({ index: 'length' }),
+  ];
+  for (const iterate of kinds) {
+    for (const steps of [0, 1]) {
+      {
+        using iterator = iterate();
+        if (steps > 0) iterator.next();
+        ok(lowestIteratorPin(memory) < Infinity);
+      }
+      equal(lowestIteratorPin(memory), Infinity);
+    }
+  }
+});
+
 test('a lease needs both time and growth to expire, and each step renews it', async () => {
   const { tango, map, pins, isTrimmed } = await openStore();
   const iterator = map.values();

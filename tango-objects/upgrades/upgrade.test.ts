@@ -1,8 +1,10 @@
 /** Tests `tango.upgrade()` in memory. upgrade-places.test.ts covers the other locations, and kills. */
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
+import { TangoLock } from '../lock/tango-lock.ts';
 import type { UpgradeStep } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
 import { OpenedLogs, viewsOf } from '../testing/support/opened-logs.ts';
@@ -62,6 +64,49 @@ test('a step that is interrupted by close() runs again in a waiting caller', asy
   assert.is(await codeOf(() => other.upgrade([closing])), 'ERR_CLOSED');
   await within(10_000, 'the waiting caller', Promise.resolve(waiting));
   assert.equal([...(await tango.list('runs'))], [1]);
+});
+
+test('rejects an aborted or invalid signal before it writes anything', async () => {
+  const tango = await logs.open();
+  const codeWith = (options: object) => codeOf(() => tango.upgrade([pushing(1)], options));
+  assert.is(await codeWith({ signal: AbortSignal.abort() }), 'ERR_ABORTED');
+  for (const options of [{ signal: 5 }, { singal: undefined }])
+    assert.is(await codeWith(options), 'ERR_INVALID_ARGUMENT');
+  assert.is(await tango.sync(), 0);
+});
+
+test('an abort reaches the running step, which does not count, however it ends', async () => {
+  const tango = await logs.open();
+  for (const end of [() => {}, (signal: AbortSignal) => signal.throwIfAborted()]) {
+    const stop = new AbortController();
+    let hasSeenAbort = false;
+    const aborting: UpgradeStep = (_, { signal }) => {
+      stop.abort('enough');
+      hasSeenAbort = signal.aborted;
+      end(signal);
+    };
+    const { code, cause, outcome } = await tango
+      .upgrade([pushing(1), aborting, pushing(3)], { signal: stop.signal })
+      .catch((error) => error);
+    assert.equal([code, cause, outcome, hasSeenAbort], ['ERR_ABORTED', 'enough', 'unknown', true]);
+  }
+  await tango.upgrade([1, 2, 3].map(pushing));
+  assert.equal([...(await tango.list('runs'))], [1, 2, 3]);
+});
+
+test('an abort ends the wait for another caller, and leaves the lock free', async () => {
+  const tango = await logs.open();
+  const [other, stop] = [await logs.attach(tango), new AbortController()];
+  const lock = await tango.hiddenObject(TangoLock, UPGRADES_NAME);
+  const abortingOther: UpgradeStep = async () => {
+    const waiting = codeOf(other.upgrade([pushing(1)], { signal: stop.signal }));
+    await until('the other caller waits', () => lock.waiting > 0);
+    stop.abort();
+    assert.is(await within(10_000, 'the abort', waiting), 'ERR_ABORTED');
+  };
+  await tango.upgrade([abortingOther]);
+  await within(10_000, 'the next upgrade', other.upgrade([1, 2].map(pushing)));
+  assert.equal([...(await tango.list('runs'))], [2]);
 });
 
 test('rejects a program that knows fewer steps than have begun', async () => {

@@ -4,15 +4,31 @@
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { checkFunction, invalid } from '../../common/arguments.ts';
+import {
+  abortedError,
+  checkFunction,
+  checkKeys,
+  checkSignal,
+  invalid,
+} from '../../common/arguments.ts';
 import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
+import { unlessAborted, whenAborted } from '../../runtime/log/abort.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import type { Directory } from '../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../runtime/tango.ts';
 import type { LockHold } from '../lock/lock-hold.ts';
 import { TangoLock } from '../lock/tango-lock.ts';
 import { TangoRegister } from '../register/tango-register.ts';
+
+/** The options of {@link Tango.upgrade}. */
+export interface UpgradeOptions {
+  /**
+   * Aborting the signal rejects the call with `ERR_ABORTED`. If this call is running a step, the step's
+   * `signal` is aborted, and the call waits until the step returns. That step does not count as complete.
+   */
+  readonly signal?: AbortSignal | undefined;
+}
 
 /** The value of the register. `begun` is `completed + 1` while a step is running or interrupted. */
 export interface UpgradeProgress {
@@ -37,25 +53,35 @@ export async function upgrade<T extends Tango>(
   tango: T,
   directory: Directory,
   given: readonly Step<T>[],
+  options: UpgradeOptions,
 ): Promise<void> {
   const steps = checkSteps(given);
+  checkKeys('upgrade', options, ['signal']);
+  const signal = checkSignal(options.signal);
   if (isInStep(tango)) {
     const text = 'upgrade() cannot be called from one of its steps; put all steps in one array';
     throw new TangoError('ERR_UNSUPPORTED', text);
   }
-  await tango.sync();
+  await unlessAborted(tango.sync(), signal);
   if (steps.length === 0 && directory.find(UPGRADES_NAME) === undefined) return;
   const register = await tango.hiddenObject(TangoRegister, UPGRADES_NAME);
   if (completedSteps(register, steps.length) === steps.length) return;
-  const hold = await (await tango.hiddenObject(TangoLock, UPGRADES_NAME)).acquire();
+  const hold = await (await tango.hiddenObject(TangoLock, UPGRADES_NAME)).acquire({ signal });
+  // AbortSignal.any() would reject the signals of a test framework.
+  const caller = new AbortController();
+  const unsubscribe = whenAborted(signal, () => caller.abort(abortedError(signal!)));
+  const stepSignal = AbortSignal.any([hold.signal, caller.signal]);
   let hasBegun = false;
   try {
     // Read the count again AFTER acquiring the lock: an earlier holder may have run the steps.
     for (let index = completedSteps(register, steps.length); index < steps.length; index++) {
+      checkSignal(signal);
       const begun = index + 1;
       await record(tango, register, hold, { begun, completed: index });
       hasBegun = true;
-      await runStep(tango, steps[index], hold.signal);
+      checkSignal(signal);
+      // A step that was aborted may have returned early, so it does not count.
+      await runStep(tango, steps[index], stepSignal).finally(() => checkSignal(signal));
       // The step's changes, even if it did not await them, must be in the log BEFORE its completion.
       await tango.settled();
       await record(tango, register, hold, { begun, completed: begun });
@@ -69,6 +95,7 @@ export async function upgrade<T extends Tango>(
     }
     throw error;
   } finally {
+    unsubscribe();
     // A failed release is retried in the background, and must not hide the outcome of the steps.
     await hold.release().catch(() => {});
   }

@@ -93,7 +93,7 @@ function preambleOf(setup: string, body: string): string {
   const written = `${setup}\n${body}`;
   if (/\bfrom 'tangolog'|\brequire\(/.test(written)) return setup;
   const names = "import { attach, open, TangoError, TangoObject } from 'tangolog';";
-  const opens = /\b(?:const|let) tango\b/.test(written) ? '' : ' const tango = await open();';
+  const opens = /\b(?:const|let|using) tango\b/.test(written) ? '' : ' const tango = await open();';
   return `${names}${opens} ${setup}`;
 }
 

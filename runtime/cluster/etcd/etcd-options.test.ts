@@ -1,8 +1,13 @@
 import { generateKeyPairSync } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { rootCertificates } from 'node:tls';
+import { pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
+import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { checkEtcdOptions } from './etcd-options.ts';
 
 const options = suite('etcd options');
@@ -24,6 +29,16 @@ options('an error does not reveal a private key that is not in PEM format', () =
       );
     }
   }
+});
+
+options('a PEM file may be named by a file: URL', () => {
+  const path = join(temporaryDirectory(), 'the ca.pem');
+  const check = (ca: URL | string) =>
+    checkEtcdOptions({ endpoints: ['127.0.0.1:2379'], prefix: 'p', ca });
+  writeFileSync(path, rootCertificates[0]);
+  for (const ca of [pathToFileURL(path), pathToFileURL(path).href])
+    assert.equal(check(ca).endpoints[0].tls, { ca: rootCertificates[0] });
+  assert.throws(() => check(new URL('https://127.0.0.1/ca.pem')), /etcd\.ca must be PEM text/);
 });
 
 options.run();

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { checkInteger, checkKeys, invalid } from '../../../common/arguments.ts';
 import { throwIfDeno } from '../../../common/other-runtimes.ts';
+import { pathOf } from '../../../common/paths.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 
 /** The etcd cluster that stores a log, and how to connect to it. See docs/operations/etcd.md. */
@@ -20,18 +21,17 @@ export interface EtcdOptions {
    */
   readonly prefix: string;
   /**
-   * The CA certificates that the members' certificates are verified against, as PEM text or the path of a
-   * PEM file.
+   * The CA certificates that the members' certificates are verified against, as PEM text, or the path or
+   * `file:` URL of a PEM file.
    * @default Node's trusted CA certificates.
    */
-  readonly ca?: string | undefined;
+  readonly ca?: string | URL | undefined;
   /**
-   * The client certificate, as PEM text or the path of a PEM file, if the cluster needs one. Requires
-   * `key`.
+   * The client certificate, in the same forms as `ca`, if the cluster needs one. Requires `key`.
    */
-  readonly cert?: string | undefined;
-  /** The private key of `cert`, as PEM text or the path of a PEM file. */
-  readonly key?: string | undefined;
+  readonly cert?: string | URL | undefined;
+  /** The private key of `cert`, in the same forms as `ca`. */
+  readonly key?: string | URL | undefined;
   /**
    * The name of the etcd user, if the cluster requires authentication. The user must have permission to
    * read and write the prefix. Requires `password`.
@@ -158,10 +158,11 @@ function checkTls({ ca, cert, key }: EtcdOptions): TlsPems {
  */
 function readPem(name: string, value: unknown): string {
   const what = `etcd.${name} must be PEM text or the path of a PEM file`;
-  if (typeof value !== 'string') throw new TangoError('ERR_INVALID_ARGUMENT', what);
-  if (value.includes('-----BEGIN ')) return value;
+  if (typeof value !== 'string' && !Object(value).href)
+    throw new TangoError('ERR_INVALID_ARGUMENT', what);
+  if (typeof value === 'string' && value.includes('-----BEGIN ')) return value;
   try {
-    const text = readFileSync(value, 'latin1');
+    const text = readFileSync(pathOf(name, value), 'latin1');
     if (text.includes('-----BEGIN ')) return text;
   } catch (error) {
     // Do not pass the error on as the cause, because its message and its `path` contain the value.

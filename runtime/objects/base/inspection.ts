@@ -1,4 +1,4 @@
-/** Makes `console.log` and `util.inspect` show the contents of an object instead of its internal fields. */
+/** Hides the internal fields of an object from `console.log`, `util.inspect` and `JSON.stringify`. */
 import { type InspectOptions, inspect } from 'node:util';
 
 /** The contents of an object, as an ordinary value. */
@@ -16,12 +16,13 @@ export type PreviewOf<O> = (object: O, elementsMax: number) => Preview;
 const inProgress = new Set<object>();
 
 /**
- * Defines how the instances of a class are printed. The method is not declared in the class, so that a
- * subclass may declare it with any signature.
+ * Defines how the instances of a class are printed. The methods are not declared in the class, so that a
+ * subclass may declare them with any signature.
  */
 export function defineInspection<O extends { readonly name: string }>(
   prototype: O,
   previewOf: PreviewOf<O>,
+  jsonOf?: (object: O) => object,
 ): void {
   function value(this: O, depth: number | null, options: InspectOptions): string {
     const title = `${this.constructor.name} ${inspect(this.name)}`;
@@ -38,13 +39,20 @@ export function defineInspection<O extends { readonly name: string }>(
     }
   }
   Object.defineProperty(prototype, inspect.custom, { value, writable: true, configurable: true });
+  defineJson(prototype, jsonOf);
+}
+
+/** Defines `toJSON` for the instances of a class. By default, they are `{}` in JSON, like a Map. */
+export function defineJson<O extends object>(prototype: O, jsonOf = (_: O): object => ({})): void {
+  function value(this: O): object {
+    return jsonOf(this);
+  }
+  Object.defineProperty(prototype, 'toJSON', { value, writable: true, configurable: true });
 }
 
 /** Returns the first `count` elements, and reads no others. */
 export function firstOf<T>(elements: Iterable<T>, count: number): T[] {
-  const first: T[] = [];
-  if (count > 0) for (const element of elements) if (first.push(element) >= count) break;
-  return first;
+  return Iterator.from(elements).take(count).toArray();
 }
 
 function format({ value, size }: Preview, options: InspectOptions): string {

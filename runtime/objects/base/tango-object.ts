@@ -77,9 +77,12 @@ export abstract class TangoObject<Operation = unknown> extends ReplicatedObject<
   }
 
   static {
-    // biome-ignore lint/complexity/noThisInStatic: a bundler renames a class that refers to itself by name.
-    defineInspection(this.prototype, (object) => ({
-      value: object.query(() => object.checkpoint()),
-    }));
+    defineInspection(
+      // biome-ignore lint/complexity/noThisInStatic: a bundler renames a class that refers to itself by name.
+      this.prototype,
+      (object) => ({ value: object.query(() => object.checkpoint()) }),
+      // JSON has only the fields that the subclass adds.
+      (object) => ({ ...object, name: undefined, ownsOperations: undefined }),
+    );
   }
 }

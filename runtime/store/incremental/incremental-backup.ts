@@ -9,6 +9,7 @@
 import { fstatSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { checkSignal } from '../../../common/arguments.ts';
 import { clockMs } from '../../../common/dates.ts';
 import { randomBelow } from '../../../common/random.ts';
 import { wakeAfter } from '../../log/abort.ts';
@@ -47,6 +48,9 @@ export class IncrementalBackup {
   #running: Promise<unknown> = Promise.resolve();
   #next: Promise<Position> | undefined;
   #keepMs = 0;
+  /** The signals of the calls that share the next step, and of the calls that share the running step. */
+  #nextSignals: (AbortSignal | undefined)[] = [];
+  #signals: (AbortSignal | undefined)[] = [];
   /** The folder, its newest file and `#trimmed.trims` after the last step. */
   #last: { readonly path: string; readonly file: BackupFile; readonly trims?: number } | undefined;
   /** See StepHeader.trimmed. `trims` is a number that every trim of any kind increases. */
@@ -66,10 +70,12 @@ export class IncrementalBackup {
   }
 
   /** Resolves to the end of the backup (exclusive). All calls during one step share the next step. */
-  step(keepMs: number): Promise<Position> {
+  step(keepMs: number, signal?: AbortSignal): Promise<Position> {
+    this.#nextSignals.push(signal);
     this.#keepMs = Math.max(keepMs, this.#next ? this.#keepMs : 0);
     this.#next ??= this.#running.then(async () => {
       this.#next = undefined;
+      this.#signals = this.#nextSignals.splice(0);
       const end = await this.#step(this.#keepMs).catch((error) => {
         throw directoryError(this.#path, error);
       });
@@ -80,7 +86,13 @@ export class IncrementalBackup {
     return this.#next;
   }
 
+  /** Throws ERR_ABORTED once every call that shares the running step has been aborted. */
+  #checkSignals(): void {
+    if (this.#signals.every((signal) => signal?.aborted)) checkSignal(this.#signals[0]);
+  }
+
   async #step(keepMs: number): Promise<Position> {
+    this.#checkSignals();
     const { sharedFile, capabilities } = this.#log.client.memory;
     if (capabilities.hasDurableMark) this.#ownership = ownershipOfCopy(sharedFile.descriptor());
     const last = this.#last && (await BackupFolder.list(this.#last.path, this.#context));
@@ -219,6 +231,7 @@ export class IncrementalBackup {
       after = withEntries(after, batch, this.#shape, end);
       [first, bytes] = [first + batches.batch.positions, bytes + batch.length];
       await to?.write(batch);
+      this.#checkSignals();
     } while (first < end);
     return { after, bytes, trimmed: batches.trimmedPositions };
   }

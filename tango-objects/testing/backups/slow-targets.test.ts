@@ -19,18 +19,6 @@ const test = backupSuite(logs, 'incremental backups to slow targets');
 const SLOW_MS = 5500;
 const EXTENSION = extname(import.meta.url);
 
-/** Stalls the next call of this name. Resolves once it has begun, to a function that lets it continue. */
-function stall(target: WatchedTarget, name: string): Promise<() => void> {
-  return new Promise((onStall) => {
-    target.before = (call) =>
-      call === name &&
-      new Promise<void>((resume) => {
-        target.before = () => {};
-        onStall(resume);
-      });
-  });
-}
-
 test('a step makes no blocking call on its target', async () => {
   using target = new WatchedTarget();
   const { directory } = logs;
@@ -52,7 +40,7 @@ test('a stalled step delays no change, read or vacuum, even in a full log', asyn
   for (const place of [{}, { directory: logs.directory, durability: 'later' as const }]) {
     using target = new WatchedTarget();
     const tango = await logs.openWithThreads({ ...place, logBytes: 2 ** 22 });
-    const [map, stalled] = [await tango.map('map'), stall(target, 'writeFile')];
+    const [map, stalled] = [await tango.map('map'), target.stall('writeFile')];
     const step = codeOf(tango.backup(target.path, STEP));
     const resume = await stalled;
     // The loop does not yield to timers, so the pin cannot expire.
@@ -71,7 +59,7 @@ test('a stalled step delays no change, read or vacuum, even in a full log', asyn
 test('the calls during a step share the next step, and the longest keepMs', async () => {
   using target = new WatchedTarget();
   const tango = await logs.openWithThreads();
-  const [map, stalled] = [await tango.map('map'), stall(target, 'rename')];
+  const [map, stalled] = [await tango.map('map'), target.stall('rename')];
   const calls = [tango.backup(target.path, STEP)];
   const resume = await stalled;
   await tango.vacuum();
@@ -104,7 +92,7 @@ test('close() waits for a slow step, but not for a stalled step or task', async 
   };
   const stalledStep = async (): Promise<void> => {
     const tango = await logs.openWithThreads({ directory: logs.directory, historyBytes: 0 });
-    const [map, stalled] = [await tango.map('map'), stall(stuck, 'writeFile')];
+    const [map, stalled] = [await tango.map('map'), stuck.stall('writeFile')];
     const step = codeAndOutcomeOf(tango.backup(stuck.path, STEP));
     const resume = await stalled;
     const other = await logs.attach(tango);

@@ -49,6 +49,18 @@ export class WatchedTarget implements Disposable {
     syncBuiltinESMExports();
   }
 
+  /** Stalls the next call of this name. Resolves once it has begun, to a function that lets it continue. */
+  stall(name: string): Promise<() => void> {
+    return new Promise((onStall) => {
+      this.before = (call) =>
+        call === name &&
+        new Promise<void>((resume) => {
+          this.before = () => {};
+          onStall(resume);
+        });
+    });
+  }
+
   /** Returns a state after a power failure. Without `random`, nothing that is unsynced survives. */
   crashed(random?: Random): Image {
     const disk = random ? this.#disk.crashed(random) : this.#disk.everyCrash().next().value;

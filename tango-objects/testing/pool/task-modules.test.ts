@@ -94,4 +94,12 @@ modules('reports why a module failed to load, for every task', async () => {
       assert.match(result, /^ERR_INVALID_ARGUMENT the task module failed to load.*reason/s);
 });
 
+modules('a thread that cannot start exits, although a preload handles its errors', async () => {
+  const preload = write('handler.cjs', "process.on('uncaughtException', () => {})");
+  const module = write('shortage.mjs', "throw Object.assign(new Error(), { code: 'EMFILE' })");
+  await using pool = tango.pool({ module, minThreads: 0, execArgv: ['--require', preload] });
+  const error = await within(WAIT_MS_MAX, 'the task', pool.run('task').catch(Object));
+  assert.is(Object(error).code, 'ERR_ACTOR_EXITED');
+});
+
 modules.run();

@@ -23,7 +23,7 @@ export const TOPICS: readonly (Topic & { readonly names: string })[] = [
     covers: 'the methods of an open log: objects, transactions, history and maintenance',
     guide: '[Concepts](../../start/concepts.md)',
     names: `Tango ObjectOptions TransactOptions UntilOptions ExportOptions MigrateOptions
-      BackupOptions UpgradeStep VacuumResult`,
+      BackupOptions UpgradeStep UpgradeOptions VacuumResult`,
   },
   {
     file: 'maps.md',
@@ -32,7 +32,7 @@ export const TOPICS: readonly (Topic & { readonly names: string })[] = [
     guide: '[Objects](../../guides/objects.md)',
     names: `TangoMap TangoSortedMap TangoLogMap IndexedMapOptions MapOptions
       LogMapOptions ExpiryOptions
-      RangeOptions IndexRangeOptions IndexValueOptions RangeIterator KeyIterator ValueCodec
+      RangeOptions IndexRangeOptions IndexValueOptions RangeIterator KeyIterator KeyBound ValueCodec
       FieldIndex FieldPath IndexDefinition IndexOptions IndexFunction IndexName`,
   },
   {
