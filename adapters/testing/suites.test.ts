@@ -3,10 +3,12 @@
  * adapters/testing/suites`.
  */
 import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { findRoot } from '../../tools/tidy/source-tree.ts';
 import { PLACES, type Place } from './places.ts';
 
@@ -44,8 +46,9 @@ for (const place of PLACES) {
   optionalTest(`keyv 5: ${place.name}`, async () => {
     // Some of its tests have to read an entry within 100 ms, which a busy disk may not allow.
     const flags = ['--reporter=json', '--retry=5', '--testTimeout=60000'];
-    const output = await run(place, 'node_modules/vitest/vitest.mjs', 'run', ...flags);
-    assert.is(JSON.parse(output).numPassedTests, 2 * 42);
+    const report = join(temporaryDirectory(), 'report.json');
+    await run(place, 'node_modules/vitest/vitest.mjs', 'run', `--outputFile=${report}`, ...flags);
+    assert.is(JSON.parse(readFileSync(report, 'utf8')).numPassedTests, 2 * 42);
   });
 }
 
