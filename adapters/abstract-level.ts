@@ -14,7 +14,7 @@ import {
 import { MapAccess } from './map-access.ts';
 import { allChanges, checkSortedMap, type GivenSortedMap } from './maps.ts';
 import { checkOptions, type StoreOptions } from './options.ts';
-import { checkVersion } from './supported-versions.ts';
+import { checkVersion, OWN_FOLDER } from './supported-versions.ts';
 
 /** The options of {@link TangoLevel}: the options of abstract-level, and `stale`. */
 export type TangoLevelOptions<K, V> = AbstractDatabaseOptions<K, V> & StoreOptions;
@@ -68,7 +68,7 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
    */
   constructor(map: LevelMap | Promise<LevelMap>, options?: TangoLevelOptions<K, V>) {
     // All checks come BEFORE super(), which schedules the opening.
-    checkVersion('abstract-level');
+    checkVersion('abstract-level', [OWN_FOLDER]);
     const { stale } = checkOptions({ stale: options?.stale }, ['stale']);
     // The manifest must not change later, so a promise of a map gets the defaults of abstract-level.
     const capabilities = types.isPromise(map) ? {} : capabilitiesOf(accessTo(map, stale));

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import type * as cacheManager from 'cache-manager';
 import { type CacheMap, TangoCacheStore } from './cache-store.ts';
 import type { StoreOptions } from './options.ts';
-import { checkVersion } from './supported-versions.ts';
+import { checkVersion, importingFolders } from './supported-versions.ts';
 
 type Keyv = cacheManager.Cache['stores'][number];
 /** The options of {@link createKeyv}: the options of Keyv, such as `namespace`, and `stale`. */
@@ -36,7 +36,7 @@ export function store(map: CacheMap, options: StoreOptions | undefined): TangoCa
 export function store(map: CacheMap): TangoCacheStore;
 export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
   checkVersion('cache-manager');
-  return new TangoCacheStore(map, options);
+  return new TangoCacheStore(map, options, true);
 }
 
 /**
@@ -50,8 +50,10 @@ export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
 export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
   const { stale, ...keyvOptions } = { ...options };
   const cacheStore = store(map, { stale });
-  const require = createRequire(import.meta.url);
-  const keyv = createRequire(require.resolve('cache-manager'))('keyv');
+  const main = createRequire(import.meta.url).resolve('cache-manager', {
+    paths: importingFolders(),
+  });
+  const keyv = createRequire(main)('keyv');
   return new (keyv.Keyv ?? keyv.default)({ ...keyvOptions, store: cacheStore });
 }
 

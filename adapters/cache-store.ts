@@ -45,12 +45,15 @@ export class TangoCacheStore extends EventEmitter {
   /** How many instances of Keyv 4 or 5 use this store. */
   #olderKeyvs = 0;
   #capabilityReads = 0;
+  /** Whether every write must come from a Keyv. */
+  readonly #needsKeyv: boolean;
   /** True once cache-manager has called get() on this store as if it were a Keyv. */
   #isInCacheManager = false;
 
   /** Throws ERR_INVALID_ARGUMENT if `map` is not a sorted map or an option is invalid. */
-  constructor(map: CacheMap, options: StoreOptions | undefined) {
+  constructor(map: CacheMap, options: StoreOptions | undefined, needsKeyv = false) {
     super();
+    this.#needsKeyv = needsKeyv;
     const { stale } = checkOptions(ignoreIndex(options), ['stale']);
     this.#access = new MapAccess(checkSortedMap<CacheKey, unknown>(map), stale);
   }
@@ -153,7 +156,8 @@ export class TangoCacheStore extends EventEmitter {
    */
   async set(key: string, value: unknown, expiry?: number): Promise<boolean> {
     if (this.#olderKeyvs > 0) return this.#put(key, value, expiry || undefined);
-    if (this.#isInCacheManager) throw outsideKeyvError();
+    if (this.#isInCacheManager || (this.#needsKeyv && this.#keyvs() === 0))
+      throw outsideKeyvError();
     if (typeof expiry !== 'number') return this.#put(key, value, undefined);
     if (expiry < EXPIRES_MIN && this.#keyvs() === 0) throw outsideKeyvError();
     return this.#put(key, value, expiry - clockMs());

@@ -144,6 +144,9 @@ export const cacheCases: Cases = {
       );
       await assert.rejects(cache().mset([{ key: 'a', value: 1 }]), expectedError);
     }
+    const bare = createCache({ stores: [cacheManagerStore(map) as never] });
+    await assert.rejects(bare.set('a', 1), expectedError);
+    await assert.rejects(cacheManagerStore(map).set('a', 1), expectedError);
     assert.equal(map.size, 0);
   },
 
