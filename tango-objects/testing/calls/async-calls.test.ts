@@ -183,7 +183,7 @@ calls('every public async method is covered', async () => {
 
 const DECLARED = /^(?:export )?(?:declare )?(?:abstract )?(?:class|interface) (\w+)/;
 const ASYNC_METHOD =
-  /^ {4}(\[?[\w.]+\]?)(?:<.*>)?\(.*\): .*\b(?:Promise|AsyncBodyRefused|AsyncIterable|AsyncGenerator)\b/;
+  /^ {4}(\[?[\w.]+\]?)(?:<.*>)?\(.*\): .*\b(?:Promise|AsyncBodyRefused|AsyncIterable\w*|AsyncGenerator)\b/;
 
 /** Returns the names of the public async methods, keyed by the declaring class or interface. */
 function declaredAsyncMethods(): Map<string, Set<string>> {

@@ -97,7 +97,11 @@ function logCalls({ log }: Tango, position: number): Record<string, Calls> {
       trim: () => log.trim(-1),
       trimPrefix: () => log.trimPrefix(0),
     },
-    FeedIterable: { return: () => log.entries().return() },
+    FeedIterable: {
+      return: () => log.entries().return(),
+      '[Symbol.asyncDispose]': () => log.entries()[Symbol.asyncDispose](),
+      '[Symbol.asyncIterator]': () => log.entries({ to: 1 })[Symbol.asyncIterator]().next(),
+    },
     StreamCursor: { readnext: () => stream.readnext(), sync: () => stream.sync() },
   };
 }
