@@ -258,8 +258,10 @@ for (const processes of [false, true]) {
 
 damagedBlocks('the same loss is a torn write if nothing proves that it was durable', async () => {
   const store = await usedStore(true);
-  const { bytes } = store.killed;
-  const { file, shape } = storeOn(fileOn(Buffer.from(bytes)));
+  // The last batch may have shrunk the file, which proves that it was durable, so add blank segments.
+  const { file, shape } = storeOn(
+    fileOn(Buffer.concat([store.killed.bytes, Buffer.alloc(2 ** 22)])),
+  );
   const { end } = new StoreScanner(file, STORE_NAME, shape).scan();
   file.write(new Uint8Array(8), end.last + 8);
   assert.throws(() => digestOf({ file, shape }), /the store is damaged/);
