@@ -1,7 +1,7 @@
 /** A cursor over a range of a sorted tree. */
 
-import type { KeyRange } from './key-range.ts';
-import { RankedCursor, type RowShape } from './ranked-cursor.ts';
+import { isAbove, isBelow, type KeyRange, type Ranks } from './key-range.ts';
+import { KEYS, RankedCursor, type RowShape } from './ranked-cursor.ts';
 import type { SortedNode } from './sorted-node.ts';
 
 /** The tree must not change while the cursor is in use. */
@@ -13,8 +13,13 @@ export class RangeCursor<K, V> extends RankedCursor<K, V> {
   #leafTo = 0;
   #row = 0;
 
-  constructor(root: SortedNode<unknown>, range: KeyRange, shape?: RowShape) {
-    super(root, range, shape);
+  constructor(
+    root: SortedNode<unknown>,
+    range: KeyRange,
+    shape = KEYS,
+    ranks = ranksInTree(root, range, shape),
+  ) {
+    super(root, ranks, range.reverse === true, shape);
     this.#root = this.#leaf = root;
   }
 
@@ -45,6 +50,10 @@ export class RangeCursor<K, V> extends RankedCursor<K, V> {
     return false;
   }
 
+  protected ranksIn(range: KeyRange): Ranks {
+    return ranksInTree(this.#root, range, this.shape);
+  }
+
   /**
    * Finds the leaf that contains `rank`. If every entry of a node on the path is due, skips that whole node
    * instead and returns false.
@@ -66,4 +75,20 @@ export class RangeCursor<K, V> extends RankedCursor<K, V> {
     this.#leafTo = from + node.keys.length;
     return true;
   }
+}
+
+/** Returns the ranks of a tree that are within the bounds of a range. */
+export function ranksInTree(
+  root: SortedNode<unknown>,
+  range: KeyRange,
+  shape: RowShape = KEYS,
+): Ranks {
+  const { gte, gt, lte, lt, prefix } = range;
+  const hasLow = gte !== undefined || gt !== undefined || prefix !== undefined;
+  const hasHigh = lte !== undefined || lt !== undefined || prefix !== undefined;
+  const isBefore = (row: unknown): boolean => isBelow(shape.bound(row), range);
+  const isUpToEnd = (row: unknown): boolean => !isAbove(shape.bound(row), range);
+  if (hasLow && hasHigh) return root.ranksBetween(isBefore, isUpToEnd);
+  const from = hasLow ? root.countWhile(isBefore) : 0;
+  return { from, to: hasHigh ? root.countWhile(isUpToEnd) : root.size };
 }

@@ -165,6 +165,10 @@ export class TableStack extends ViewTable {
     return this.#tableOf(entry).encodedKey(this.within);
   }
 
+  peekKey(entry: number): EncodedBytes {
+    return this.#tableOf(entry).peekKey(this.within);
+  }
+
   value(entry: number, window?: TextWindow): unknown {
     return this.#tableOf(entry).value(this.within, this.level === 0 ? window : undefined);
   }

@@ -11,14 +11,15 @@ const textWindow = suite('text-window');
 textWindow('returns the same strings as Buffer.toString(), in both directions', () => {
   const bytes = Buffer.from(Array.from({ length: 3500 }, (_, i) => i % 251));
   const offsets = [...bytes.keys()];
-  for (const length of [0, 1, 13, 128, 129, 1200]) {
+  for (const length of [0, 1, 12, 13, 14, 128, 129, 1200]) {
     const window = new TextWindow(bytes);
     const random = new TextWindow(bytes, bytes.length, true);
     for (const from of [...offsets, ...offsets.slice().reverse()]) {
       if (from + length > bytes.length) continue;
       const expected = bytes.toString('latin1', from, from + length);
-      assert.is(window.peek(from, length), expected);
+      assert.is(window.tryCopy(from, length) ?? expected, expected);
       assert.is(window.read(from, length), expected);
+      if (length <= 128) assert.is(window.tryCopy(from, length), expected);
       assert.is(random.read(from, length), expected);
     }
   }
