@@ -213,6 +213,16 @@ test('the last page of a table decodes a logarithmic number of keys', async () =
   ok(decoded > 2 && decoded < 20, `decoded=${decoded}`);
 });
 
+test('after may have an index value that the table lacks', async () => {
+  const tango = await logs.openWithThreads();
+  const map = await tango.sortedMap<number, number>('n', { indexes: { n: (n) => n } });
+  await Promise.all(Array.from({ length: 500 }, (_, n) => map.set(n, 2 * n)));
+  await makeTable(tango);
+  const query = { index: 'n', after: { value: 401, key: 0 }, limit: 2 };
+  deepEqual([...map.keys(query)], [201, 202]);
+  deepEqual([...map.keys({ ...query, reverse: true })], [200, 199]);
+});
+
 test('equals selects what find() does in each kind of map, and nothing for undefined', async () => {
   const tango = await logs.open();
   const values = [...TAGS, false, '', Number.NaN, 1n, [0], [-0], ['a', null], ['a', undefined]];
