@@ -1,7 +1,7 @@
 /** A cursor over a range of a sorted tree. */
 
 import { isAbove, isBelow, type KeyRange, type Ranks } from './key-range.ts';
-import { KEYS, RankedCursor, type RowShape } from './ranked-cursor.ts';
+import { KEYS, RankedCursor } from './ranked-cursor.ts';
 import type { SortedNode } from './sorted-node.ts';
 
 /** The tree must not change while the cursor is in use. */
@@ -78,11 +78,7 @@ export class RangeCursor<K, V> extends RankedCursor<K, V> {
 }
 
 /** Returns the ranks of a tree that are within the bounds of a range. */
-export function ranksInTree(
-  root: SortedNode<unknown>,
-  range: KeyRange,
-  shape: RowShape = KEYS,
-): Ranks {
+export function ranksInTree(root: SortedNode<unknown>, range: KeyRange, shape = KEYS): Ranks {
   const { gte, gt, lte, lt, prefix } = range;
   const hasLow = gte !== undefined || gt !== undefined || prefix !== undefined;
   const hasHigh = lte !== undefined || lt !== undefined || prefix !== undefined;
