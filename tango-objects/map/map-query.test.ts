@@ -7,7 +7,7 @@ import { compareKeys, normalizeIndexValue } from '../collections/key-order.ts';
 import type { IndexRangeOptions } from '../collections/key-range.ts';
 import { EntryTable } from '../tables/entry-table.ts';
 import type { Tango } from '../tango.ts';
-import { deltasOf, saved, settled } from '../testing/interims/interim-store.ts';
+import { deltasOf, makeTable, saved } from '../testing/interims/interim-store.ts';
 import { cacheBytes } from '../testing/support/file-tables.ts';
 import { MAP_KINDS, openMap } from '../testing/support/map-kinds.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
@@ -157,13 +157,6 @@ async function checkStore(
 }
 
 type Prepare = (changeSome: (count: number) => Promise<void>) => Promise<void>;
-
-async function makeTable(tango: Tango): Promise<void> {
-  await settled(tango);
-  await tango.checkpoint();
-  await settled(tango);
-  ok((await tango.objects())[0].shared);
-}
 
 for (const seed of seedsOf(amount('SEEDS', { short: 1, long: 40 }))) {
   const repeat = `To repeat: SEED=${seed} node ${process.argv[1]}`;

@@ -1,5 +1,5 @@
 /**
- * Searches sorted values without decoding them: the keys of a sorted table, or the distinct values of a
+ * Searches sorted values in their encoded form: the keys of a sorted table, or the distinct values of a
  * stored index. Each search returns the *rank* of its bound, which is the number of values that it passes.
  */
 import type { EncodedBytes } from '../../runtime/objects/values/value-format.ts';

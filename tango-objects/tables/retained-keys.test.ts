@@ -1,8 +1,9 @@
-/** Checks that a key which the application retains holds no other part of its table in memory. */
-import { deepEqual, ok } from 'node:assert/strict';
+/** Checks that a retained key holds neither other parts of its table, nor the text that it was sliced from. */
+import { deepEqual, equal, ok } from 'node:assert/strict';
 import type { TangoSortedMap } from '../map/tango-sorted-map.ts';
-import { settled } from '../testing/interims/interim-store.ts';
+import { makeTable } from '../testing/interims/interim-store.ts';
 import { heapBytes } from '../testing/support/heap-bytes.ts';
+import { MAP_KINDS, openMap } from '../testing/support/map-kinds.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
@@ -42,15 +43,29 @@ for (const [kind, [keyOf, bytesMax]] of Object.entries(KEYS)) {
     const map: Items = await tango.sortedMap('items', { indexes: { group: 'group' } });
     for (let n = 0; n < ENTRIES; n++)
       map.setSync(keyOf(n), { group: Math.floor(n / 10), text: '.'.repeat(100) });
-    await settled(tango);
-    await tango.checkpoint();
-    await settled(tango);
-    ok((await tango.objects())[0].shared);
+    await makeTable(tango);
     for (const [name, read] of Object.entries(READERS)) {
       deepEqual(read(map), keyOf(1));
       const bytes = bytesOfEach(() => read(map));
       ok(bytes < bytesMax, `${name}: bytes=${bytes}`);
     }
+  });
+}
+
+for (const kind of MAP_KINDS) {
+  test(`a key of a ${kind} retains nothing of the string that its writer sliced it from`, async () => {
+    const [keys, requestBytes] = [200, 50_000];
+    const map = await openMap(await logs.openWithThreads({ compaction: false }), kind, {});
+    const before = heapBytes();
+    for (let n = 0; n < keys; n++) {
+      const request = Buffer.from(`${n}`.padStart(30, '0').padEnd(requestBytes)).toString();
+      map.setSync(request.slice(0, 30), n);
+    }
+    // Evict these changes from the cache of recent entries.
+    for (let n = 0; n < 2000; n++) map.setSync(0, n);
+    equal(map.size, keys + 1);
+    const bytes = (heapBytes() - before) / keys;
+    ok(bytes < requestBytes / 4, `bytes=${bytes}`);
   });
 }
 
