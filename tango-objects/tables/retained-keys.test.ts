@@ -1,4 +1,4 @@
-/** Checks that a retained key holds neither other parts of its table, nor the text that it was sliced from. */
+/** Checks that a key retains neither other parts of its table, nor the text that it was sliced from. */
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import type { TangoSortedMap } from '../map/tango-sorted-map.ts';
 import { makeTable } from '../testing/interims/interim-store.ts';
