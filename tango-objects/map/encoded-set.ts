@@ -3,12 +3,15 @@ import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { endOfValue, isLongText } from '../../runtime/objects/values/value-end.ts';
 import {
   ASCII_TEXT,
+  DATE,
+  DOUBLE,
   type EncodedBytes,
   SHORT_ARRAY,
+  SHORT_INTEGER,
   SHORT_TEXT,
   SMALL_INTEGER,
 } from '../../runtime/objects/values/value-format.ts';
-import { decodeStored } from '../base/stored-value.ts';
+import { decodeStored, LazyValue } from '../base/stored-value.ts';
 import {
   SET,
   SET_IF_ABSENT,
@@ -27,6 +30,9 @@ const REST_LENGTHS = new Map([
   [SET_IF_ABSENT_UNTIL, 1],
   [SET_IF_VERSION_UNTIL, 2],
 ]);
+
+/** The last byte of the double -0. */
+const NEGATIVE_ZERO_END = 0x80;
 
 export interface EncodedSet {
   readonly code: number;
@@ -60,17 +66,31 @@ export function splitSet({ bytes, start, end }: EncodedBytes): EncodedSet | unde
   return { code, key, value: { bytes, start: keyEnd, end: valueEnd }, rest };
 }
 
-/** Decodes the operation, with its value in the form that a view stores. */
-export function decodeSet({ code, key, value, rest }: EncodedSet): unknown {
+/**
+ * Decodes the operation, with its value in the form that a view stores.
+ * @param isLazy Whether to decode the value only when it is read. It then retains the operation's buffer.
+ */
+export function decodeSet({ code, key, value, rest }: EncodedSet, isLazy: boolean): unknown {
   const operation = [
     code,
     decodeValue(key.bytes, key.start, key.end),
-    decodeStored(value.bytes, value.start, value.end),
+    isLazy ? new LazyValue(value) : decodeStored(value.bytes, value.start, value.end),
   ];
   return rest.length === 0 ? operation : operation.concat(rest);
 }
 
-/** Whether the bytes are a string or a small integer, which a table encodes exactly as an operation does. */
-export function isTableKey({ bytes, start }: EncodedBytes): boolean {
-  return bytes[start] >= SHORT_TEXT || isLongText(bytes[start]);
+/**
+ * Returns true for the usual keys, which a table encodes exactly as an operation does: strings, numbers other
+ * than -0, dates, and short arrays of these.
+ */
+export function isTableKey({ bytes, start, end }: EncodedBytes): boolean {
+  if (bytes[start] >= SHORT_TEXT) return true;
+  const first = bytes[start] >= SHORT_ARRAY ? start + 1 : start;
+  for (let at = first; at < end; at = endOfValue(bytes, at, end, false)) {
+    const head = bytes[at];
+    if (head >= SHORT_TEXT || isLongText(head) || head === DATE) continue;
+    if (head < SHORT_INTEGER || head > DOUBLE) return false;
+    if (head === DOUBLE && bytes[at + 8] === NEGATIVE_ZERO_END) return false;
+  }
+  return true;
 }

@@ -5,7 +5,9 @@
  * The minimums and the estimate of deletions are promises (protocol.md#when-to-checkpoint).
  */
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
+import type { Player } from '../base/player.ts';
 import { dataBytesOf } from '../base/state-growth.ts';
+import { PlayedUpdates } from '../base/table-view.ts';
 import { RecordAppender } from '../checkpoints/record-appender.ts';
 import type { CheckpointContext } from '../checkpoints/state-encoder.ts';
 import { lowestReferenceIn } from '../playback/checkpoints-in-log.ts';
@@ -52,6 +54,7 @@ export class LogGarbage {
   onMark(): void {
     this.#countsAtMark = new Map();
     this.#addCounts(this.#countsAtMark);
+    for (const player of this.#context.playback.players.values()) startCounting(player);
   }
 
   onCheckpoint({ sections, limit, relocated }: CheckpointIndex): void {
@@ -78,6 +81,7 @@ export class LogGarbage {
   /** Called when a new view of `object` has started from a state with `count` elements. */
   onViewOpened(object: ObjectId, count: number): void {
     if (count > 0) this.#counts.set(object, count);
+    startCounting(this.#context.playback.players.get(object));
   }
 
   /** Raises each count to the current number of elements in the object's view. */
@@ -115,6 +119,22 @@ export class LogGarbage {
   }
 
   /**
+   * Estimates what the new keys of maps and sets add to cost(). Their entries are probably as large as the
+   * earlier ones, but cannot be larger than the updates that have set them. Takes O(objects).
+   */
+  addedBytes(): number {
+    let sum = 0;
+    for (const [object, bytes] of this.#sizes) {
+      const player = this.#context.playback.players.get(object);
+      const played = player?.table?.played;
+      if (!played?.count) continue;
+      const added = Math.max(0, (player?.count?.() ?? 0) - played.count);
+      sum += Math.min((added * bytes) / played.count, played.bytesOf(added));
+    }
+    return sum;
+  }
+
+  /**
    * Estimates an upper bound for the next checkpoint's size, counting all recent entries as new data.
    */
   costMax(): number {
@@ -138,4 +158,8 @@ export class LogGarbage {
     const above = Number.isFinite(end) ? space.used(end) : 0;
     return space.used(from) - above + this.#lastCheckpoint.relocated - this.cost();
   }
+}
+
+function startCounting(player: Player | undefined): void {
+  if (player?.table) player.table.played = new PlayedUpdates(player.count?.() ?? 0);
 }
