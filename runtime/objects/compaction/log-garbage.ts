@@ -2,7 +2,7 @@
  * Estimates the size of the next checkpoint (its cost), and the space that it would free (the garbage): the
  * bytes of the log that it would replace, less its cost.
  *
- * The minimums and the estimate of deletions are promises (protocol.md#when-to-checkpoint).
+ * The minimums and the estimates of deletions and new keys are promises (protocol.md#when-to-checkpoint).
  */
 import type { CheckpointIndex } from '../base/checkpoint-index.ts';
 import type { Player } from '../base/player.ts';
@@ -13,6 +13,7 @@ import type { CheckpointContext } from '../checkpoints/state-encoder.ts';
 import { lowestReferenceIn } from '../playback/checkpoints-in-log.ts';
 import type { Position } from '../records/log.ts';
 import type { ObjectId } from '../records/record.ts';
+import { GARBAGE_PER_COST } from './schedule.ts';
 
 /** A checkpoint needs at least this much garbage: the smaller of a size and a share of the capacity. */
 export const GARBAGE_BYTES_MIN = 4 * 1024 * 1024;
@@ -120,9 +121,11 @@ export class LogGarbage {
 
   /**
    * Estimates what the new keys of maps and sets add to cost(). Their entries are probably as large as the
-   * earlier ones, but cannot be larger than the updates that have set them. Takes O(objects).
+   * earlier ones, but cannot be larger than the updates that have set them.
    */
   addedBytes(): number {
+    // The estimate takes O(objects), so make it only if it may delay a checkpoint.
+    if (this.bytes() < Math.max(this.bytesMin(), GARBAGE_PER_COST * this.cost())) return 0;
     let sum = 0;
     for (const [object, bytes] of this.#sizes) {
       const player = this.#context.playback.players.get(object);
