@@ -6,7 +6,7 @@ import { encodeKey } from '../../runtime/objects/values/object-key.ts';
 import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import { canonicalKey, compareKeys, normalizeKey } from './key-order.ts';
 import { SortedEntries } from './sorted-entries.ts';
-import { mapCursor } from './versioned-entries.ts';
+import { type Cursor, mapCursor } from './versioned-entries.ts';
 
 const sorted = suite('sorted entries');
 
@@ -159,6 +159,48 @@ sorted('sets, finds and deletes keys of every type', async () => {
     }),
     { numRuns: 300 },
   );
+});
+
+const STEPS = ['set', 'delete', 'open', 'release', 'try out', 'undo'] as const;
+
+sorted('a cursor reads its snapshot, whichever other cursors are released', async () => {
+  const steps = fc.array(fc.tuple(fc.constantFrom(...STEPS), fc.nat(20)), { minLength: 60 });
+  await fc.assert(
+    fc.property(steps, (all) => {
+      const entries = new SortedEntries<number, number>(compareKeys, 4);
+      let model = new Map<number, number>();
+      const from = (gte: number) => [...model].filter(([key]) => key >= gte).sort(compareKeys);
+      const read = (cursor: Cursor<number, number>) => [
+        ...mapCursor(cursor, ({ key, value }) => [key, value]),
+      ];
+      const cursors: [Cursor<number, number>, expected: unknown][] = [];
+      const scopes: [undo: () => void, before: typeof model][] = [];
+      for (const [i, [step, n]] of all.entries()) {
+        if (step === 'set') entries.set(n, model.set(n, i).get(n)!, i);
+        if (step === 'delete') assert.is(entries.delete(n), model.delete(n));
+        if (step === 'open') cursors.push([entries.rangeCursor({ gte: n }, true), from(n)]);
+        if (step === 'release') cursors.splice(-1 - (n % 3), 1)[0]?.[0].release?.();
+        if (step === 'try out') scopes.push([entries.tryOut(), new Map(model)]);
+        if (step !== 'undo' || scopes.length === 0) continue;
+        const [undo, before] = scopes.pop()!;
+        undo();
+        model = before;
+      }
+      for (const [cursor, expected] of cursors) assert.equal(read(cursor), expected);
+      assert.equal(read(entries.cursor()), from(0));
+    }),
+    { numRuns: 500 },
+  );
+});
+
+sorted('a change copies no node for an empty range or a released cursor', () => {
+  const entries = new SortedEntries<number, number>();
+  const { root } = entries;
+  entries.rangeCursor({ gte: 0 }, true);
+  entries.set(1, 1, 1);
+  entries.rangeCursor({ gte: 0 }, true).release?.();
+  entries.set(2, 2, 2);
+  assert.is(entries.root, root);
 });
 
 sorted.run();

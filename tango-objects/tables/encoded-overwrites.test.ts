@@ -3,6 +3,7 @@ import { deepStrictEqual } from 'node:assert';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
+import { decodeKey, encodeKey } from '../../runtime/objects/values/object-key.ts';
 import type { Operation } from '../map/map-operation.ts';
 import { TangoMap } from '../map/tango-map.ts';
 import { TangoSortedMap } from '../map/tango-sorted-map.ts';
@@ -44,7 +45,62 @@ async function clientOnTable(tango: Tango, map: Pick<TangoMap<string>, 'set'>): 
   return logs.attach(tango);
 }
 
+const SCALARS = [0, -0, 300, 2 ** 20, 1.5, -5e-324, Number.NaN, 1n, true, null, 'ü', new Date(-1)];
+/** The keys whose encoding a table takes from the operation, and keys that look similar. */
+const OTHER_KEYS = [
+  ...SCALARS,
+  ...SCALARS.flatMap((last) => [[last], ['x'.repeat(64), last], [[last]]]),
+  [],
+  new Array(16).fill(-0),
+  ['bytes', Buffer.of(1)],
+];
+
 for (const kind of ['map', 'sortedMap'] as const) {
+  overwrites(
+    `${kind}: keys of every type are found in the overlay and in the next table`,
+    async () => {
+      const tango = await logs.open();
+      const map = await tango[kind]<unknown, unknown>('map');
+      const reader = await (await clientOnTable(tango, map))[kind]<unknown, unknown>('map');
+      const equalKeys = OTHER_KEYS.map((key) => decodeKey(encodeKey(key)));
+      const size = KEYS.length + new Set(OTHER_KEYS.map(encodeKey)).size;
+      let views = [reader];
+      for (const round of ['added', 'overwritten']) {
+        for (const key of OTHER_KEYS) map.setSync(key, { round });
+        for (const view of views) assert.is(view.size, size);
+        await tango.checkpoint();
+        await tango.forget(await tango.sync());
+        views = [reader, await (await logs.attach(tango))[kind]<unknown, unknown>('map')];
+        for (const view of views)
+          for (const key of equalKeys) deepStrictEqual([key, view.get(key)], [key, { round }]);
+      }
+    },
+  );
+
+  overwrites(`${kind}: a transaction reads its own values as a later reader does`, async () => {
+    const tango = await logs.open();
+    const map = await tango[kind]<string, unknown>('map');
+    const values = sampleValues();
+    for (const size of ['small', 'large']) {
+      const rows = tango.transactSync(() => {
+        for (const [i, value] of values.entries()) map.setSync(`own ${i}`, value);
+        const changed = { list: [size] };
+        map.setSync('changed', changed);
+        changed.list.pop();
+        deepStrictEqual(map.get('changed'), { list: [size] });
+        assert.is(map.get('changed'), map.get('changed'));
+        assert.ok(Object.isFrozen(map.get('changed')));
+        (map.get('own 4') as { at: Date }).at.setTime(0);
+        return map.entries();
+      });
+      // These changes must not reuse the memory of the values that have not been decoded yet.
+      for (let n = 0; n < 100; n++) map.setSync('changed', { text: 'x'.repeat(1000) });
+      const read = new Map(rows);
+      for (const [i, value] of values.entries()) deepStrictEqual(read.get(`own ${i}`), value);
+      await clientOnTable(tango, map);
+    }
+  });
+
   overwrites(`${kind}: values, versions and deadlines survive a checkpoint`, async () => {
     const tango = await logs.open();
     const map = await tango[kind]<string, unknown>('map');

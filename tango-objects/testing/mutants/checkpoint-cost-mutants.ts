@@ -5,10 +5,36 @@ const TRIMMER = 'runtime/objects/trims/history-trimmer';
 const APPENDER = 'runtime/objects/checkpoints/record-appender';
 const RELOCATION = 'runtime/objects/checkpoints/relocation';
 const DISK_QUEUE = 'runtime/objects/checkpoints/disk-queue';
+const GARBAGE = 'runtime/objects/compaction/log-garbage';
+const NEW_KEYS = 'tango-objects/testing/checkpoints/new-keys';
 const UNFINISHED = 'tango-objects/testing/history/unfinished-checkpoints';
 const QUEUE = 'tango-objects/testing/disk/checkpoint-queue';
 
 export const CHECKPOINT_COST_MUTANTS: readonly Mutant[] = [
+  {
+    what: 'new keys count as garbage',
+    file: 'runtime/objects/compaction/log-watch',
+    edits: [['garbage.addedBytes()', '0']],
+    seenBy: [NEW_KEYS, 'a load of a map'],
+  },
+  {
+    what: 'new keys count as garbage after a restart',
+    file: GARBAGE,
+    edits: [['startCounting(this.#context.playback.players.get(object));', '']],
+    seenBy: [NEW_KEYS, 'after a restart'],
+  },
+  {
+    what: 'new keys count as large as the earlier ones, whatever their updates',
+    file: GARBAGE,
+    edits: [['played.bytesOf(added)', 'Infinity']],
+    seenBy: [NEW_KEYS, 'small new keys'],
+  },
+  {
+    what: 'overwrites count as the updates of new keys',
+    file: 'runtime/objects/base/table-view',
+    edits: [['* this.#largest', '* 0']],
+    seenBy: [NEW_KEYS, 'small new keys'],
+  },
   {
     what: 'an unfinished checkpoint counts as history',
     file: TRIMMER,
