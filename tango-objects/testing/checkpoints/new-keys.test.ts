@@ -40,6 +40,22 @@ test('a load that continues after a restart causes no checkpoint', async () => {
   equal(await checkpointsOf(tango, 2000, (n) => map.setSync(n, KIB)), 0);
 });
 
+test('with cacheBytes, new keys delay no checkpoint', async () => {
+  const options = { directory: logs.directory, durability: 'later', cacheBytes: 2 ** 20 } as const;
+  const tango = await logs.open(options);
+  const map = await tango.map('map');
+  ok((await checkpointsOf(tango, 3000, (n) => map.setSync(n, KIB))) > 1);
+});
+
+test('while memory is low, new keys delay no checkpoint', async () => {
+  const tango = await logs.open();
+  const map = await tango.map('map');
+  viewsOf(tango).compaction.watch.checkMemory = function () {
+    this.memory.isLow = true;
+  };
+  ok((await checkpointsOf(tango, 3000, (n) => map.setSync(n, KIB))) > 1);
+});
+
 test('small new keys do not hide the overwrites of large values', async () => {
   const tango = await logs.open();
   const map = await tango.map('map');

@@ -18,6 +18,12 @@ export const CHECKPOINT_COST_MUTANTS: readonly Mutant[] = [
     seenBy: [NEW_KEYS, 'a load of a map'],
   },
   {
+    what: 'new keys delay the first table, which interim checkpoints need',
+    file: 'runtime/objects/compaction/log-watch',
+    edits: [['playback.usesInterims ||', '']],
+    seenBy: [NEW_KEYS, 'with cacheBytes'],
+  },
+  {
     what: 'new keys count as garbage after a restart',
     file: GARBAGE,
     edits: [['startCounting(this.#context.playback.players.get(object));', '']],
