@@ -1,6 +1,12 @@
 /** `tangolog/abstract-level`: a Level database in a sorted map, for abstract-level 2 and 3. */
+
 import { types } from 'node:util';
-import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
+import {
+  type AbstractDatabaseOptions,
+  AbstractLevel,
+  type AbstractOpenOptions,
+} from 'abstract-level';
+import { checkClears, checkOpenOptions } from './level-options.ts';
 import {
   boundsOf,
   HAS_SNAPSHOTS,
@@ -12,7 +18,7 @@ import {
   type ReadOptions,
 } from './level-reading.ts';
 import { MapAccess } from './map-access.ts';
-import { allChanges, checkSortedMap, type GivenSortedMap } from './maps.ts';
+import { allChanges, checkSortedMap, checkSurplus, type GivenSortedMap } from './maps.ts';
 import { checkOptions, type StoreOptions } from './options.ts';
 import { checkVersion, OWN_FOLDER } from './supported-versions.ts';
 
@@ -69,15 +75,19 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
   constructor(map: LevelMap | Promise<LevelMap>, options?: TangoLevelOptions<K, V>) {
     // All checks come BEFORE super(), which schedules the opening.
     checkVersion('abstract-level', [OWN_FOLDER]);
+    checkSurplus('TangoLevel', ['map', 'options?'], arguments);
+    checkOpenOptions(options);
     const { stale } = checkOptions({ stale: options?.stale }, ['stale']);
     // The manifest must not change later, so a promise of a map gets the defaults of abstract-level.
     const capabilities = types.isPromise(map) ? {} : capabilitiesOf(accessTo(map, stale));
     super({ ...MANIFEST, ...capabilities }, options);
     this.#map = map;
     this.#stale = stale;
+    checkClears(this);
   }
 
-  protected async _open(): Promise<void> {
+  protected async _open(options: AbstractOpenOptions): Promise<void> {
+    checkOpenOptions(options);
     this.#access ??= accessTo(await this.#map, this.#stale);
   }
 

@@ -1,8 +1,10 @@
 /** `tangolog/cache-manager`: a storage adapter for cache-manager 6, 7 and 8. */
+
 import { createRequire } from 'node:module';
 import type * as cacheManager from 'cache-manager';
 import { type CacheMap, TangoCacheStore } from './cache-store.ts';
-import type { StoreOptions } from './options.ts';
+import { checkDefined, checkKeys, checkSurplus, isCallback } from './maps.ts';
+import { optionsIn, type StoreOptions } from './options.ts';
 import { checkVersion, importingFolders } from './supported-versions.ts';
 
 type Keyv = cacheManager.Cache['stores'][number];
@@ -19,6 +21,12 @@ type OptionsOf<K> = K extends { opts: infer Options }
     };
 type Keyv6Property = 'namespace' | 'ttl' | 'compression' | 'encryption' | 'checkExpired';
 
+/** The options of keyv 5 and 6, which ignore any other, and `stale`. */
+const KEYV_OPTIONS = (
+  'namespace ttl compression stats serialize deserialize emitErrors throwOnErrors useKeyPrefix ' +
+  'serialization encryption sanitize checkExpired stale'
+).split(' ');
+
 /**
  * Creates the `store` for one Keyv of version 4, 5 or 6. It does not need cache-manager. For cache-manager's
  * `stores`, use {@link createKeyv}.
@@ -34,9 +42,9 @@ export function store(map: CacheMap, options: StoreOptions | undefined): TangoCa
  * @throws `ERR_UNSUPPORTED` if the installed version of cache-manager is not supported.
  */
 export function store(map: CacheMap): TangoCacheStore;
-export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
+export function store(map: CacheMap): TangoCacheStore {
   checkVersion('cache-manager');
-  return new TangoCacheStore(map, options, true);
+  return new TangoCacheStore(map, optionsIn(arguments), true);
 }
 
 /**
@@ -44,11 +52,16 @@ export function store(map: CacheMap, options?: StoreOptions): TangoCacheStore {
  * cache-manager's own copy of keyv, whichever version the program has installed. Caches with different
  * namespaces can share a map. See docs/guides/adapters.md.
  *
- * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map or `stale` is not a boolean.
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map or an option is unknown, `stale` is not a
+ *   boolean, or `namespace` is `undefined`.
  * @throws `ERR_UNSUPPORTED` if the installed version of cache-manager is not supported.
  */
 export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
-  const { stale, ...keyvOptions } = { ...options };
+  checkSurplus('createKeyv', ['map', 'options?'], arguments);
+  const given = isCallback(arguments) ? {} : options;
+  checkKeys('createKeyv', given, KEYV_OPTIONS);
+  checkDefined(given, 'namespace', 'to use the default namespace');
+  const { stale, ...keyvOptions } = given;
   const cacheStore = store(map, { stale });
   const main = createRequire(import.meta.url).resolve('cache-manager', {
     paths: importingFolders(),

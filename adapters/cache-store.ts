@@ -11,8 +11,15 @@ import { types } from 'node:util';
 import { TangoError, type TangoSortedMap } from '../index.ts';
 import { clientKeyOf } from './hits.ts';
 import { MapAccess } from './map-access.ts';
-import { allChanges, checkSortedMap, clockMs, type GivenSortedMap, ttlOf } from './maps.ts';
-import { checkOptions, ignoreIndex, type StoreOptions } from './options.ts';
+import {
+  allChanges,
+  checkSortedMap,
+  checkSurplus,
+  clockMs,
+  type GivenSortedMap,
+  ttlOf,
+} from './maps.ts';
+import { checkOptions, type StoreOptions } from './options.ts';
 
 type CacheKey = [namespace: string, key: string];
 export type CacheMap = GivenSortedMap<CacheKey, unknown>;
@@ -54,7 +61,7 @@ export class TangoCacheStore extends EventEmitter {
   constructor(map: CacheMap, options: StoreOptions | undefined, needsKeyv = false) {
     super();
     this.#needsKeyv = needsKeyv;
-    const { stale } = checkOptions(ignoreIndex(options), ['stale']);
+    const { stale } = checkOptions(options, ['stale']);
     this.#access = new MapAccess(checkSortedMap<CacheKey, unknown>(map), stale);
   }
 
@@ -188,6 +195,7 @@ export class TangoCacheStore extends EventEmitter {
    * namespaces share the store.
    */
   async clear(): Promise<void> {
+    checkSurplus('cacheStore.clear', [], arguments);
     // Keyv does not pass the namespace to clear.
     if (this.#sharedBy.length > 0) throw sharedStoreError();
     await this.#access.track(this.#access.map.clear(this.#range()));

@@ -1,8 +1,8 @@
 /** `tangolog/express-rate-limit`: rate limits that are enforced across all threads. */
 import type { ClientRateLimitInfo, Store } from 'express-rate-limit';
 import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
-import { type GivenMap, newDate } from './maps.ts';
-import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
+import { checkSurplus, type GivenMap, newDate } from './maps.ts';
+import { type PrefixedStoreOptions as LimitStoreOptions, optionsIn } from './options.ts';
 import { checkVersion } from './supported-versions.ts';
 
 type HitMap = GivenMap<string, number>;
@@ -22,9 +22,9 @@ export function store(map: HitMap, options: LimitStoreOptions | undefined): Tang
  * @throws `ERR_UNSUPPORTED` if the installed version of express-rate-limit is not supported.
  */
 export function store(map: HitMap): TangoRateLimitStore;
-export function store(map: HitMap, options?: LimitStoreOptions): TangoRateLimitStore {
+export function store(map: HitMap): TangoRateLimitStore {
   checkVersion('express-rate-limit');
-  return new TangoRateLimitStore(new HitCounts(map, options));
+  return new TangoRateLimitStore(new HitCounts(map, optionsIn(arguments)));
 }
 
 /**
@@ -74,7 +74,10 @@ class TangoRateLimitStore implements Store {
 
   /** Deletes all counts with this store's prefix. With a prefix, the deletion is not atomic. */
   resetAll(): Promise<void> {
-    return this.#counts.clear();
+    return this.#counts.toPromise(() => {
+      checkSurplus('rateLimitStore.resetAll', [], arguments);
+      return this.#counts.clear();
+    });
   }
 
   #change<T extends Hits | undefined>(key: string, step: Step<T>): Promise<T> {

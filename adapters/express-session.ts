@@ -1,7 +1,9 @@
 /** `tangolog/express-session`: sessions that all threads share. */
+
 import { type SessionData, Store } from 'express-session';
 import type { Callback } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
+import { checkSurplus } from './maps.ts';
 import type { SessionStoreOptions } from './options.ts';
 import { checkVersion } from './supported-versions.ts';
 import { WebSessions } from './web-sessions.ts';
@@ -17,6 +19,7 @@ export function store(
   map: GivenMap<string, string>,
   options?: SessionStoreOptions,
 ): TangoSessionStore {
+  checkSurplus('store', ['map', 'options?'], arguments);
   checkVersion('express-session');
   return new TangoSessionStore(new WebSessions(map, options));
 }
@@ -70,6 +73,7 @@ class TangoSessionStore extends Store {
 
   /** Deletes all sessions with this store's prefix. With a prefix, the deletion is not atomic. */
   override clear(callback?: Callback): void {
+    checkSurplus('sessionStore.clear', ['callback?'], arguments);
     this.#sessions.respond(callback, () => this.#sessions.clear());
   }
 }

@@ -4,7 +4,7 @@ import { type Callback, callBack } from './call-back.ts';
 import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
 import type { GivenMap } from './maps.ts';
 import { clockMs } from './maps.ts';
-import type { PrefixedStoreOptions as LimitStoreOptions } from './options.ts';
+import { type PrefixedStoreOptions as LimitStoreOptions, optionsIn } from './options.ts';
 import { checkVersion } from './supported-versions.ts';
 
 export type { LimitStoreOptions };
@@ -51,9 +51,9 @@ export function store(
  * @throws `ERR_UNSUPPORTED` if the installed version of `@fastify/rate-limit` is not supported.
  */
 export function store(map: HitMap): FastifyRateLimitStoreCtor;
-export function store(map: HitMap, options?: LimitStoreOptions): FastifyRateLimitStoreCtor {
+export function store(map: HitMap): FastifyRateLimitStoreCtor {
   checkVersion('@fastify/rate-limit');
-  const counts = new HitCounts(map, options);
+  const counts = new HitCounts(map, optionsIn(arguments));
   return class extends LimitStore {
     constructor(limit: object) {
       super(counts, limit, 'global|');

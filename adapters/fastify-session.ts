@@ -1,6 +1,8 @@
 /** `tangolog/fastify-session`: sessions that all threads share. */
+
 import type { SessionStore } from '@fastify/session';
 import type { GivenMap } from './maps.ts';
+import { checkSurplus } from './maps.ts';
 import type { SessionStoreOptions } from './options.ts';
 import { checkVersion } from './supported-versions.ts';
 import { WebSessions } from './web-sessions.ts';
@@ -20,6 +22,7 @@ type Session = Parameters<SessionStore['set']>[1] & {
  * @throws `ERR_UNSUPPORTED` if the installed version of `@fastify/session` is not supported.
  */
 export function store(map: GivenMap<string, string>, options?: SessionStoreOptions): SessionStore {
+  checkSurplus('store', ['map', 'options?'], arguments);
   checkVersion('@fastify/session');
   const sessions = new WebSessions<Session>(map, options);
   return {

@@ -1,7 +1,7 @@
 /** The storage of both rate limiters: one count per key, which expires at the end of its window. */
 import { isUtf8 } from 'node:buffer';
 import { checkMap, clockMs, type GivenMap, invalid, ttlOf } from './maps.ts';
-import { checkOptions, ignoreIndex, type PrefixedStoreOptions } from './options.ts';
+import { checkOptions, type PrefixedStoreOptions } from './options.ts';
 import { PrefixedKeys } from './prefixed-keys.ts';
 
 export interface Hits {
@@ -24,7 +24,7 @@ export class HitCounts {
 
   /** Throws ERR_INVALID_ARGUMENT if `map` is not a map or an option is invalid. */
   constructor(map: GivenMap<string, number>, options: PrefixedStoreOptions | undefined) {
-    const checked = checkOptions(ignoreIndex(options), ['prefix', 'stale']);
+    const checked = checkOptions(options, ['prefix', 'stale']);
     this.#keys = new PrefixedKeys(checkMap<string, number>(map), checked);
   }
 

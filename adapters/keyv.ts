@@ -1,7 +1,7 @@
 /** `tangolog/keyv`: a storage adapter for keyv 4, 5 and 6. */
 import type { KeyvStorageAdapter } from 'keyv';
 import { type CacheMap, TangoCacheStore } from './cache-store.ts';
-import type { StoreOptions } from './options.ts';
+import { optionsIn, type StoreOptions } from './options.ts';
 import { checkVersion } from './supported-versions.ts';
 
 export type { StoreOptions };
@@ -21,8 +21,8 @@ export function store(map: CacheMap, options: StoreOptions | undefined): KeyvSto
  * @throws `ERR_UNSUPPORTED` if the installed version of keyv is not supported.
  */
 export function store(map: CacheMap): KeyvStorageAdapter;
-export function store(map: CacheMap, options?: StoreOptions): KeyvStorageAdapter {
+export function store(map: CacheMap): KeyvStorageAdapter {
   checkVersion('keyv');
   // Keyv reads only `expires` of the capabilities that its type requires.
-  return new TangoCacheStore(map, options) as Omit<TangoCacheStore, 'capabilities'>;
+  return new TangoCacheStore(map, optionsIn(arguments)) as Omit<TangoCacheStore, 'capabilities'>;
 }

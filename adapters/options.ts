@@ -1,5 +1,5 @@
 /** The options that the adapters share, and their validation. */
-import { invalid } from './maps.ts';
+import { checkDefined, checkKeys, checkSurplus, invalid, isCallback } from './maps.ts';
 
 /** The options that every adapter accepts. */
 export interface StoreOptions {
@@ -16,9 +16,9 @@ export interface PrefixedStoreOptions extends StoreOptions {
   /**
    * A string that is prepended to every key, so that several stores can share a map. No store's prefix may
    * start with another store's prefix.
-   * @default `''`
+   * @default `''`. `undefined` is rejected.
    */
-  readonly prefix?: string | undefined;
+  readonly prefix?: string;
 }
 
 /** The options of the session stores. */
@@ -44,11 +44,8 @@ export function checkOptions(
   options: SessionStoreOptions = {},
   allowed: readonly (keyof CheckedOptions)[],
 ): CheckedOptions {
-  if (typeof options !== 'object' || options === null) {
-    throw invalid('options', options, 'an object');
-  }
-  const unknown = Object.keys(options).find((name) => !allowed.some((known) => known === name));
-  if (unknown !== undefined) throw invalid('option', unknown, `one of ${allowed.join(', ')}`);
+  checkKeys('store', options, allowed);
+  checkDefined(options, 'prefix', 'to use all keys of the map');
   const { stale = false, prefix = '', ttlMs = DAY_MS } = options;
   if (typeof stale !== 'boolean') throw invalid('stale', stale, 'a boolean');
   if (typeof prefix !== 'string') throw invalid('prefix', prefix, 'a string');
@@ -56,7 +53,8 @@ export function checkOptions(
   return { stale, prefix, ttlMs };
 }
 
-/** Ignores the array index that `maps.map(store)` passes in place of the options. */
-export function ignoreIndex<Options>(options: Options): Options | undefined {
-  return typeof options === 'number' ? undefined : options;
+/** Returns the options among the arguments of `store()`. There are none in `maps.map(store)`. */
+export function optionsIn(args: ArrayLike<unknown>): SessionStoreOptions | undefined {
+  checkSurplus('store', ['map', 'options?'], args);
+  return isCallback(args) ? undefined : (args[1] as SessionStoreOptions | undefined);
 }

@@ -4,7 +4,7 @@
  * last save or touch.
  */
 import { type Callback, callBack } from './call-back.ts';
-import { checkMap, clockMs, type GivenMap, newDate, RealDate, ttlOf } from './maps.ts';
+import { checkMap, clockMs, type GivenMap, invalid, newDate, RealDate, ttlOf } from './maps.ts';
 import { checkOptions, type SessionStoreOptions } from './options.ts';
 import { PrefixedKeys } from './prefixed-keys.ts';
 
@@ -37,6 +37,8 @@ export class WebSessions<Session extends WebSession> {
    * passed to `callback` but thrown, so that the transaction fails.
    */
   respond<T>(callback: Callback<T> | undefined, work: () => Promise<T>): void {
+    if (callback !== undefined && typeof callback !== 'function')
+      throw invalid('callback', callback, 'a function');
     const outcome = this.#keys.toPromise(work);
     callBack(callback, () => outcome);
   }

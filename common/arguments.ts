@@ -63,10 +63,8 @@ export function checkFunction(name: string, value: unknown): void {
  * similar known key. `what` names the call or option in the message.
  */
 export function checkKeys(what: string, options: unknown, known: readonly string[]): void {
-  if (typeof options !== 'object' || options === null) {
-    throw invalid('options', options, 'an object');
-  }
-  for (const key of Object.keys(options)) {
+  if (!isPlain(options)) checkNotBuiltIn(what, options, known);
+  for (const key of Object.keys(options as object)) {
     if (known.includes(key)) continue;
     const nearest = nearestWord(key, known);
     const hint = nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
@@ -75,17 +73,36 @@ export function checkKeys(what: string, options: unknown, known: readonly string
   }
 }
 
-const BUILT_IN_TAG = /^\[object (\w*Array|ArrayBuffer|Date|Promise|RegExp|URL)\]$/;
+/** Rejects a primitive, and a value such as a Date or an AbortSignal, which would pass for empty options. */
+function checkNotBuiltIn(what: string, options: unknown, known: readonly string[]): void {
+  const name = Object.prototype.toString.call(options).slice('[object '.length, -1);
+  if (name === 'Object') return;
+  const shown =
+    typeof options === 'object' && options !== null ? `class=${name}` : `options=${show(options)}`;
+  const text = `options must be an object: ${shown}; ${what} accepts { ${known.join(', ')} }`;
+  throw new TangoError('ERR_INVALID_ARGUMENT', text);
+}
 
 /**
- * Throws ERR_INVALID_ARGUMENT for a value such as a URL or a RegExp, which checkKeys() accepts because it has
- * no keys. Only for calls that would lose data if they took such a value for empty options.
+ * Throws ERR_INVALID_ARGUMENT if an option is present but undefined, because its default would widen a call.
+ * @param omission What the call does without the option, as in "to list all groups".
  */
-export function checkNotBuiltIn(what: string, options: unknown): void {
-  const name = BUILT_IN_TAG.exec(Object.prototype.toString.call(options))?.[1];
-  if (name === undefined) return;
-  const text = `the options of ${what} must be a plain object: class=${name}`;
-  throw new TangoError('ERR_INVALID_ARGUMENT', text);
+export function checkDefined(options: object, name: string, omission: string): void {
+  if (!(name in options) || Reflect.get(options, name) !== undefined) return;
+  const text = `the option ${name} is missing its value: ${name}=undefined`;
+  throw new TangoError(
+    'ERR_INVALID_ARGUMENT',
+    `${text}; pass a value, or omit the option ${omission}`,
+  );
+}
+
+/** Whether the value is an object literal of any realm, or has no prototype. */
+export function isPlain(value: unknown): value is Record<string, unknown> {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype = Object.getPrototypeOf(value);
+  return (
+    prototype === Object.prototype || Object.getPrototypeOf(prototype ?? Object.prototype) === null
+  );
 }
 
 /** Returns a message suffix that suggests the closest known word, or lists all known words. */

@@ -37,7 +37,7 @@ class DoubleBarrier {
   async leave(member: string): Promise<void> {
     const nodes = await this.#tango.namespace('example');
     await nodes.delete(`${this.#path}/${member}`);
-    await this.#tango.until(() => (nodes.children(this.#path).length === 0 ? true : undefined));
+    await this.#tango.until(() => nodes.children(this.#path).length === 0);
   }
 }
 
@@ -75,7 +75,7 @@ async function main(): Promise<void> {
   console.log(`members: ${nodes.children('/members').join(' ')}`);
 
   await workers[0].terminate();
-  await tango.until(() => (nodes.children('/members').length < THREADS ? true : undefined));
+  await tango.until(() => nodes.children('/members').length < THREADS);
   console.log(`one was killed: ${nodes.children('/members').join(' ')}`);
 
   const exits = workers.slice(1).map((worker) => once(worker, 'exit'));

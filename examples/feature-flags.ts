@@ -64,13 +64,13 @@ async function main(): Promise<void> {
 
   console.log(`off: ${served.get('new') ?? 0} requests had the new checkout`);
   await flags.set('new checkout', { isOn: true, share: 10 });
-  await tango.until(() => ((served.get('new') ?? 0) > 100 ? true : undefined));
+  await tango.until(() => (served.get('new') ?? 0) > 100);
   await flags.set('new checkout', { isOn: false, share: 10 });
   // Every thread now reads the flag as off, but each may have one request in flight that read it as on.
   const whenOff = served.get('new') ?? 0;
   await new Promise((resolve) => setTimeout(resolve, 200));
   const since = (served.get('new') ?? 0) - whenOff;
-  await tango.until(() => (reported === 2 * WORKERS ? true : undefined));
+  await tango.until(() => reported === 2 * WORKERS);
   console.log(`on, and off again: ${whenOff > 100 ? 'some' : 'too few'} requests had it`);
   const later = since <= WORKERS ? 'at most the requests in flight' : since;
   console.log(`${later} since, and ${reported} changes were reported`);

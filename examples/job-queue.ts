@@ -33,7 +33,7 @@ function sumOfDivisors(n: number): number {
 }
 
 async function main(): Promise<void> {
-  await using tango = await open({ directory });
+  await using tango = await open(directory ? { directory } : {});
   const sums = await tango.jobs<number>('sums');
   const results = await tango.map<number, number>('results');
   const isNew = sums.stats().waiting + results.size === 0;
@@ -41,11 +41,11 @@ async function main(): Promise<void> {
   if (isNew) await Promise.all(numbers.map((n) => sums.add(n, { backoffMs: 1 })));
 
   const workers = Array.from({ length: WORKERS }, () => start(tango.handle));
-  await tango.until(() => results.size >= JOBS / 3 || undefined);
+  await tango.until(() => results.size >= JOBS / 3);
   console.log(`killing a worker with ${results.size} of ${JOBS} jobs done`);
   await workers[0].terminate();
 
-  await tango.until(() => results.size === JOBS || undefined);
+  await tango.until(() => results.size === JOBS);
   const correct = [...results].filter(([n, sum]) => sum === sumOfDivisors(n)).length;
   const { waiting, running } = sums.stats();
   console.log(`${correct} of ${JOBS} jobs done once each, ${waiting + running} left`);

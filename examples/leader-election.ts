@@ -46,7 +46,7 @@ async function main(): Promise<void> {
     threads.set(worker.threadId, worker);
   }
   for (let token = 1; token <= TERMS; token++) {
-    await tango.until(() => ((work.get(token) ?? 0) > 10 ? true : undefined));
+    await tango.until(() => (work.get(token) ?? 0) > 10);
     const leader = term.get()?.leader ?? 0;
     console.log(
       `term ${token}: leader ${term.get()?.token === token ? 'at work' : 'unknown'}, killed`,

@@ -143,7 +143,7 @@ function stopSignal(): Promise<unknown> {
 
 async function serve(directory?: string, port = '0'): Promise<void> {
   // The instances of PM2's cluster mode are node:cluster workers too.
-  await using tango = await open({ directory, processes: cluster.isWorker });
+  await using tango = await open(directory ? { directory, processes: cluster.isWorker } : {});
   // PM2 runs no code of ours in its primary process, so its first instance makes the backup.
   const makesBackup = BACKUP && (cluster.isPrimary || NODE_APP_INSTANCE === '0');
   await using _backup = makesBackup ? startBackup(tango) : undefined;
@@ -193,7 +193,7 @@ async function runDemo(base: string, tango: Tango, worker: Worker): Promise<void
   console.log(`from the next worker: ${await tango.until(() => inboxes.get('bob'))}`);
   console.log(/^tangolog_threads .*/m.exec(await send('GET', '/metrics'))?.[0]);
   await (await tango.jobs('nightly')).runNow('empty inboxes');
-  await tango.until(() => inboxes.size === 0 || undefined);
+  await tango.until(() => inboxes.size === 0);
   console.log('the nightly job has emptied the inboxes');
 }
 

@@ -1,6 +1,12 @@
 /** Implements `log.entries()`: iterates over the log, or over some of its streams, in log order. */
 
-import { checkKeys, checkPosition, checkSignal, invalid } from '../common/arguments.ts';
+import {
+  checkDefined,
+  checkKeys,
+  checkPosition,
+  checkSignal,
+  invalid,
+} from '../common/arguments.ts';
 import { TangoError } from '../common/tango-error.ts';
 import { yieldToEventLoop } from './log/abort.ts';
 import { checkStreams } from './log/append-arguments.ts';
@@ -35,7 +41,7 @@ export interface EntriesOptions {
    * returned once.
    * @default All entries.
    */
-  readonly streams?: readonly StreamId[] | undefined;
+  readonly streams?: readonly StreamId[];
   /**
    * Whether to wait for new entries at the end of the log. A live iteration runs until you leave the loop,
    * the signal is aborted or the log is closed. It cannot be combined with `to`. In a log on disk, it returns
@@ -55,6 +61,7 @@ export function readEntries(
   options: EntriesOptions,
 ): FeedIterable<DataEntry> {
   checkKeys('entries', options, KEYS);
+  checkDefined(options, 'streams', 'to read all entries');
   const { from, to, live = false } = options;
   if (from !== undefined) checkPosition(from, 'from');
   if (to !== undefined) checkPosition(to, 'to');

@@ -1,5 +1,5 @@
 /** The calls that copy a log: `tango.backup()` and `tango.migrate()`. Each loads its code on demand. */
-import { checkInteger, checkSignal, invalid } from '../common/arguments.ts';
+import { checkInteger, checkKeys, checkSignal, invalid } from '../common/arguments.ts';
 import { withUnknownOutcome } from '../common/tango-error.ts';
 import { inRootContext } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
@@ -48,6 +48,8 @@ export class LogCopies {
   async backUp(directory: string | URL, options: BackupOptions | undefined): Promise<number> {
     const { views, openState, openCopy, settled, track, run } = this.#on;
     const to = checkDirectory(directory);
+    if (options !== undefined)
+      checkKeys('backup', options, ['history', 'incremental', 'keepMs', 'signal']);
     const { history = true, incremental = false, keepMs = KEEP_MS } = options ?? {};
     if (typeof history !== 'boolean') throw invalid('history', history, 'a boolean');
     if (typeof incremental !== 'boolean') throw invalid('incremental', incremental, 'a boolean');
@@ -55,7 +57,8 @@ export class LogCopies {
       if (!history) throw invalid('history', history, 'true in an incremental backup');
       if (keepMs !== Infinity) checkInteger('keepMs', keepMs, 0, Number.MAX_SAFE_INTEGER);
       openState.checkWritable();
-    }
+    } else if (options?.keepMs !== undefined)
+      throw invalid('keepMs', keepMs, 'omitted unless `incremental` is true');
     const signal = checkSignal(options?.signal);
     return track(async () => {
       await unlessAborted(settled(), signal);

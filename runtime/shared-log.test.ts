@@ -159,7 +159,7 @@ sharedLog('rejects invalid streams and options and appends nothing', async () =>
       'ERR_INVALID_ARGUMENT',
       () => log.append(payload, options),
       () => log.appendSync(payload, options),
-      () => log.entries(options),
+      () => log.entries(options as object),
     );
   }
   for (const id of ids) await assertFails('ERR_INVALID_ARGUMENT', () => log.stream(id as number));

@@ -26,6 +26,7 @@ import { decidePosition, readComplete, readPosition, unwrittenError } from './lo
 import { trimBelow, trimEntry } from './log/requested-trim.ts';
 import { StreamReader } from './log/stream-reader.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';
+import { checkCalls } from './objects/base/signatures.ts';
 import { prepareTrim } from './objects/trims/lost-changes.ts';
 import {
   applyProjectionChange,
@@ -389,7 +390,7 @@ export class SharedLog {
       if (sharedStore !== undefined && upstream !== undefined) yield* upstream.sync();
       return yield* reader.sync();
     }
-    return {
+    const cursor: StreamCursor = {
       stream,
       sync: () => timeSliced(this.#run(sync())),
       syncSync: () => this.#runSync(sync()),
@@ -400,6 +401,8 @@ export class SharedLog {
         return this.#runSync(reader.play(handler));
       },
     };
+    checkCalls(cursor, 'cursor', { sync: 'playSync(handler)', async: 'sync() readnext()' });
+    return cursor;
   }
 
   /**
@@ -560,6 +563,12 @@ export class SharedLog {
     return this.#openState.runSync(() => this.#host.runSync(procedure));
   }
 }
+
+checkCalls(SharedLog.prototype, 'log', {
+  sync: 'entries(options?) stream(stream, from?) projection()',
+  async: `append(payload, options?) appendMany(payloads, options?) read(position) tail(options?)
+    fill(position) trim(position) trimPrefix(position) reconfigure(change)`,
+});
 
 /** Counts the appends that have started and not yet completed. */
 class PendingAppends {

@@ -1,27 +1,55 @@
 /** Opens built-in objects by name. Shared by the methods of Tango and of TangoSnapshot. */
+
+import { isPlain } from '../common/arguments.ts';
 import { checkObjectOptions, type ObjectOptions } from '../runtime/log/durability.ts';
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
+import { TangoCounter } from './counter/tango-counter.ts';
+import { TangoJobs } from './jobs/tango-jobs.ts';
+import { TangoLedgers } from './ledgers/tango-ledgers.ts';
+import { TangoList } from './list/tango-list.ts';
 import { type LockOptions, openLockWithOptions, TangoLock } from './lock/tango-lock.ts';
 import type { IndexedMapOptions } from './map/map-options.ts';
 import { TangoLogMap } from './map/tango-log-map.ts';
 import { TangoMap } from './map/tango-map.ts';
+import { TangoNamespace } from './namespace/tango-namespace.ts';
+import { TangoQueue } from './queue/tango-queue.ts';
+import { TangoRegister } from './register/tango-register.ts';
+import { TangoSet } from './set/tango-set.ts';
 
 /** Anything that can open objects: a Tango or a snapshot. */
 type ObjectOpener = Pick<ObjectsAt, 'object'>;
 
-/** Calls `open`, and applies the options of a lock, which cannot read them. Ignores unknown options. */
+/** The built-in classes whose only option is `durability`. A subclass may have options of its own. */
+const PLAIN_TYPES: readonly unknown[] = [
+  TangoCounter,
+  TangoJobs,
+  TangoLedgers,
+  TangoList,
+  TangoNamespace,
+  TangoQueue,
+  TangoRegister,
+  TangoSet,
+];
+
+/** Calls `open`. Checks or applies the options of the built-in classes that do not read them. */
 export function openWithOptions<O>(
   type: ObjectType<O>,
   options: unknown,
   open: () => Promise<O>,
 ): Promise<O> {
-  if ((type as unknown) !== TangoLock || options === undefined || options === null) return open();
-  const { permits, durability } = options as LockOptions;
-  return openLockWithOptions(
-    { permits, durability },
-    open as () => Promise<TangoLock>,
-  ) as Promise<O>;
+  if (options === undefined) return open();
+  if ((type as unknown) === TangoLock)
+    return openLockWithOptions(
+      options as LockOptions,
+      open as () => Promise<TangoLock>,
+    ) as Promise<O>;
+  try {
+    if (PLAIN_TYPES.includes(type)) checkObjectOptions('this object', options as ObjectOptions);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+  return open();
 }
 
 /** Opens an object whose type accepts only the options that all objects have. */
@@ -29,15 +57,13 @@ export function openObject<O>(
   from: ObjectOpener,
   type: ObjectType<O>,
   name: string,
-  options: ObjectOptions = {},
+  options: ObjectOptions | undefined,
 ): Promise<O> {
-  try {
-    checkObjectOptions('this object', options);
-  } catch (error) {
-    return Promise.reject(error);
-  }
-  const { durability } = options;
-  return from.object(type, name, durability && { durability });
+  // Like no options, empty options match whatever options the object is already open with.
+  const isEmpty =
+    isPlain(options) &&
+    Object.entries(options).every(([name, value]) => name === 'durability' && value === undefined);
+  return from.object(type, name, isEmpty ? undefined : options);
 }
 
 /** Opens a TangoLogMap if `options.values` is 'log', and a TangoMap otherwise. */

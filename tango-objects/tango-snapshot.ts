@@ -1,7 +1,9 @@
 /** The result of `tango.at()`: read-only access to the objects at one position of the log. */
+
 import { setClassName } from '../common/tango-error.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
 import type { ObjectType } from '../runtime/objects/base/object-type.ts';
+import { checkCalls } from '../runtime/objects/base/signatures.ts';
 import type { ObjectsAt } from '../runtime/objects/history/history.ts';
 import { TangoCounter } from './counter/tango-counter.ts';
 import { TangoJobs } from './jobs/tango-jobs.ts';
@@ -147,3 +149,11 @@ export class TangoSnapshot {
     this.close();
   }
 }
+
+checkCalls(TangoSnapshot.prototype, 'snapshot', {
+  sync: 'close()',
+  async: `object(type, name, options?) register(name, options?) counter(name, options?)
+    map(name, options?) sortedMap(name, options?) set(name, options?) list(name, options?)
+    queue(name, options?) jobs(name, options?) ledgers(name, options?)
+    namespace(name, options?) lock(name, options?)`,
+});

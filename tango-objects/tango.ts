@@ -3,8 +3,7 @@
  * with the built-in object types, pools, export and metrics.
  */
 
-import { checkKeys, invalid } from '../common/arguments.ts';
-import { warnOfOptions } from '../common/ignored-arguments.ts';
+import { checkDefined, checkKeys, invalid } from '../common/arguments.ts';
 import { throwIfDeno } from '../common/other-runtimes.ts';
 import { setClassName, TangoError, withUnknownOutcome } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
@@ -13,6 +12,7 @@ import type { FeedIterable } from '../runtime/log/feed.ts';
 import { runTimeSliced, timeSliced } from '../runtime/log/time-slices.ts';
 import { inTransactionError } from '../runtime/objects/base/object-binding.ts';
 import { checkName, checkNotHidden, type ObjectType } from '../runtime/objects/base/object-type.ts';
+import { checkCalls, checkSurplus } from '../runtime/objects/base/signatures.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
 import type { MigrateOptions } from '../runtime/options/call-options.ts';
@@ -63,7 +63,7 @@ export interface ExportOptions {
    * The names of the objects to export. Such a partial export omits the progress of {@link Tango.upgrade}.
    * @default All objects. Locks are never exported.
    */
-  readonly objects?: readonly string[] | undefined;
+  readonly objects?: readonly string[];
 }
 
 /**
@@ -176,7 +176,6 @@ export class Tango extends RuntimeTango {
    *   `ERR_CLOSED` if an earlier change may not be stored. The log is closed anyway.
    */
   override close(): Promise<void> {
-    warnOfOptions('tango.close', arguments);
     if (this.#closing === undefined && this.#pools.size === 0) return this.#closeLog();
     this.#closing ??= inRootContext(async () => {
       // Stop the jobs BEFORE the pools close. Otherwise a job that awaits a pool task would fail and lose
@@ -400,7 +399,6 @@ export class Tango extends RuntimeTango {
    * ```
    */
   objects(): Promise<ObjectInfo[]> {
-    warnOfOptions('tango.objects', arguments);
     return runTimeSliced(async () => {
       this.world.openState.check();
       await this.settled();
@@ -428,6 +426,7 @@ export class Tango extends RuntimeTango {
    */
   export(options: ExportOptions = {}): AsyncIterableIterator<string> & AsyncDisposable {
     checkKeys('export', options, ['objects']);
+    checkDefined(options, 'objects', 'to export all objects');
     const { objects } = options;
     if (objects === undefined) return this.#export(undefined);
     if (!Array.isArray(objects)) throw invalid('objects', objects, 'an array of names');
@@ -498,6 +497,18 @@ export class Tango extends RuntimeTango {
   }
 }
 
+checkCalls(Tango.prototype, 'tango', {
+  sync: 'stats() pool(options) export(options?) metrics(options?) changes(options?)',
+  async: `object(type, name, options?) register(name, options?) counter(name, options?)
+    map(name, options?) sortedMap(name, options?) set(name, options?) list(name, options?)
+    queue(name, options?) jobs(name, options?) ledgers(name, options?)
+    namespace(name, options?) lock(name, options?) drop(name) rename(from, to)
+    dropIndex(map, name) transact(body, options?) sync() until(read, options?) checkpoint()
+    forget(position) vacuum() flush() backup(directory, options?) migrate(to)
+    upgrade(steps, options?) objects() at(position) dashboard(options?) actorStats()
+    kill(what) stall(what, ms) close()`,
+});
+
 /**
  * Opens a log and resolves to this thread's connection to it. The options choose where the log is stored:
  *
@@ -532,7 +543,11 @@ export class Tango extends RuntimeTango {
  * ```
  */
 export function open(options: OpenOptions = {}): Promise<Tango> {
-  return inRootContext(() => openAs(Tango, options)).catch((error: unknown) => {
+  const opened = inRootContext(async () => {
+    checkSurplus('open', ['options?'], arguments);
+    return openAs(Tango, options);
+  });
+  return opened.catch((error: unknown) => {
     throw mayHaveChangedLog(error, options) ? withUnknownOutcome(error) : error;
   });
 }
@@ -556,7 +571,10 @@ export function open(options: OpenOptions = {}): Promise<Tango> {
  * ```
  */
 export function attach(handle: TangoHandle, options?: AttachOptions): Promise<Tango> {
-  return inRootContext(() => attachAs(Tango, handle, options));
+  return inRootContext(async () => {
+    checkSurplus('attach', ['handle', 'options?'], arguments);
+    return attachAs(Tango, handle, options);
+  });
 }
 
 /** Returns whether an open() that has failed with `error` may have created, upgraded or migrated its log. */

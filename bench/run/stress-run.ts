@@ -71,7 +71,7 @@ export function openRunLog(options: RunOptions, entryBytesMax: number): Promise<
   const { units, replicas, actorThreads, logBytes, threads, link, directory } = options;
   return open({
     link,
-    directory,
+    ...(directory !== undefined && { directory }),
     storageUnits: units,
     replicas,
     logBytes,

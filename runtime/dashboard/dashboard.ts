@@ -14,6 +14,7 @@
  * rebinding). The server therefore rejects requests for other hosts, and lets no other origin read a
  * response.
  */
+
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server, type ServerResponse } from 'node:http';
@@ -22,6 +23,7 @@ import { checkInteger, checkKeys } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { inRootContext, performance, unrefDelay } from '../../shared-memory/real-time.ts';
 import { timeSliced } from '../log/time-slices.ts';
+import { checkCalls } from '../objects/base/signatures.ts';
 import { type DashboardStats, type StatsSource, Viewers } from './dashboard-stats.ts';
 import type { Html } from './html.ts';
 import { page, pagePolicy, staticPage } from './page.ts';
@@ -142,6 +144,7 @@ export async function openDashboard(
   detached.addEventListener('abort', close);
   const url = `http://${ADDRESS}:${(server.address() as AddressInfo).port}/`;
   const dashboard = { url, dataUrl: `${url}${secret}/`, close, [Symbol.asyncDispose]: close };
+  checkCalls(dashboard, 'dashboard', { async: 'close()' });
   // A non-enumerable property keeps the secret out of logs that print the whole object.
   return Object.defineProperty(dashboard, 'dataUrl', { enumerable: false });
 }

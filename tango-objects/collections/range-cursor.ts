@@ -50,6 +50,10 @@ export class RangeCursor<K, V> extends RankedCursor<K, V> {
     return false;
   }
 
+  protected get sortedBy(): unknown {
+    return this.shape.bound(this.#leaf.keys[this.#row]);
+  }
+
   protected ranksIn(range: KeyRange): Ranks {
     return ranksInTree(this.#root, range, this.shape);
   }

@@ -12,7 +12,6 @@ import {
   checkSignal,
   invalid,
 } from '../../common/arguments.ts';
-import { warnOfSurplus } from '../../common/ignored-arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredNumber, unknownFormat } from '../../common/unknown-format.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
@@ -20,6 +19,7 @@ import { isSliceOver } from '../../runtime/log/tick-slices.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
+import { checkCalls } from '../../runtime/objects/base/signatures.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
   ALWAYS_ALLOWED,
@@ -33,7 +33,6 @@ import {
 import { nestable, type Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isSameLocation } from '../../runtime/objects/records/log-reference.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
-import { checkNoRange } from '../base/unsupported-range.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { KeyedMap } from '../collections/keyed-map.ts';
 import { mapCursor } from '../collections/versioned-entries.ts';
@@ -149,7 +148,6 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * only with `create` and `delete`.
    */
   list(): number[] {
-    checkNoRange('ledgers.list', arguments);
     this.ready(LIST_KEY);
     return Array.from(this.#snapshotLedgers(), ([ledger]) => ledger);
   }
@@ -219,13 +217,11 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Creates a ledger with this thread as its writer, and resolves to its number. Numbers start at 0. */
   create(): Promise<number> {
-    warnOfSurplus('ledgers.create', arguments, 0);
     return this.change<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
   /** Creates a ledger, blocks until that is in the log, and returns its number. See {@link create}. */
   createSync(): number {
-    warnOfSurplus('ledgers.createSync', arguments, 0);
     return this.changeSync<number>([CREATE, this.writer], [LIST_KEY]);
   }
 
@@ -236,14 +232,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * @throws `ERR_INVALID_ARGUMENT` if `bytes` is not a `Uint8Array`.
    */
   append(ledger: number, bytes: Uint8Array): Promise<number> {
-    warnOfSurplus('ledgers.append', arguments, 2);
     const appended = this.change<EntryNumber>([APPEND, ledger, this.writer, bytes], [ledger]);
     return appended.then((entry) => this.#entryOrThrow(ledger, entry));
   }
 
   /** Appends an entry, blocks until it is in the log, and returns its number. See {@link append}. */
   appendSync(ledger: number, bytes: Uint8Array): number {
-    warnOfSurplus('ledgers.appendSync', arguments, 2);
     const operation = [APPEND, ledger, this.writer, bytes] as const;
     return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>(operation, [ledger]));
   }
@@ -253,7 +247,6 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * the same result. Resolves to the number of the last entry, or -1 if the ledger is empty.
    */
   seal(ledger: number): Promise<number> {
-    warnOfSurplus('ledgers.seal', arguments, 1);
     return this.change<EntryNumber>([SEAL, ledger], [ledger]).then((last) =>
       this.#entryOrThrow(ledger, last),
     );
@@ -261,7 +254,6 @@ export class TangoLedgers extends SlicedObject<Operation> {
 
   /** Seals a ledger, blocks until that is in the log, and returns its last entry number. See {@link seal}. */
   sealSync(ledger: number): number {
-    warnOfSurplus('ledgers.sealSync', arguments, 1);
     return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
   }
 
@@ -270,13 +262,11 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * concurrent call deleted it first.
    */
   delete(ledger: number): Promise<boolean> {
-    warnOfSurplus('ledgers.delete', arguments, 1);
     return this.change<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
   /** Deletes a ledger and blocks until the change is in the log. See {@link delete}. */
   deleteSync(ledger: number): boolean {
-    warnOfSurplus('ledgers.deleteSync', arguments, 1);
     return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
   }
 
@@ -451,6 +441,11 @@ export class TangoLedgers extends SlicedObject<Operation> {
     throw new TangoError('ERR_UNWRITTEN', text, { object: this.name, key: ledger });
   }
 }
+
+checkCalls(TangoLedgers.prototype, 'ledgers', {
+  sync: 'list() last(ledger) isSealed(ledger) read(ledger, from?, to?) entries(ledger, options?)',
+  async: 'create() append(ledger, bytes) seal(ledger) delete(ledger)',
+});
 
 function bytesOf(operation: Operation): Uint8Array {
   if (operation[0] === APPEND || operation[0] === RELOCATE) return operation[3];

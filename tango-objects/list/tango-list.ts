@@ -1,12 +1,12 @@
 /** An array-like list (Tango, section 3), stored in a counted B+ tree. */
 
-import { checkFunction, checkInteger } from '../../common/arguments.ts';
-import { warnOfSurplus, warnOfTrailingOptions } from '../../common/ignored-arguments.ts';
+import { checkFunction, checkInteger, invalid } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { ANY_LENGTH, OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
+import { checkCalls, iterating } from '../../runtime/objects/base/signatures.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
   ALWAYS_ALLOWED,
@@ -28,7 +28,6 @@ import {
   type Stored,
   toStored,
 } from '../base/stored-value.ts';
-import { checkClear, checkNoRange, rejectRange } from '../base/unsupported-range.ts';
 import { CountedTree } from '../collections/counted-tree.ts';
 import { LazyIterator, END as NO_MORE } from '../collections/lazy-iterator.ts';
 
@@ -153,19 +152,16 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
       .map(forReader);
   }
 
-  /** @internal Lets the method be a callback whose second argument is not a number. */
-  indexOf(value: T): number;
   /**
    * Returns the index of the first element that equals `value`, or -1 if there is none. Values are compared
    * by content, as by `util.isDeepStrictEqual`, except that the elements 0 and -0 are equal. O(n).
    *
    * @param fromIndex The index at which the search starts. A negative index counts from the end.
    */
-  indexOf(value: T, fromIndex?: number): number;
   indexOf(value: T, fromIndex?: number): number {
-    // A call such as `values.map(list.indexOf, list)` passes three arguments, and means no `fromIndex`.
-    const hasStart = arguments.length === 2 && typeof fromIndex === 'number';
-    const start = hasStart ? Math.trunc(fromIndex) || 0 : 0;
+    if (fromIndex !== undefined && (typeof fromIndex !== 'number' || Number.isNaN(fromIndex)))
+      throw invalid('fromIndex', fromIndex, 'a number');
+    const start = Math.trunc(fromIndex ?? 0);
     const normalized = roundTrip(value);
     this.ready();
     if (normalized === undefined && value !== undefined) return -1;
@@ -180,30 +176,24 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     return -1;
   }
 
-  /** @internal Lets the method be a callback whose second argument is not a number. */
-  includes(value: T): boolean;
   /** Returns true if an element has the same content as `value`. See {@link indexOf}. */
-  includes(value: T, fromIndex?: number): boolean;
   includes(value: T, fromIndex?: number): boolean {
-    return this.indexOf(value, arguments.length > 2 ? 0 : fromIndex) >= 0;
+    return this.indexOf(value, fromIndex) >= 0;
   }
 
   /** Returns all elements in a new array. It takes O(n) time, during which the thread is blocked. */
   toArray(): T[] {
-    checkNoRange('list.toArray', arguments);
     this.ready();
     return this.#elements.slice().map(forReader);
   }
 
   /** Iterates over the elements as they are at this call. Later changes do not affect the iterator. */
   values(): ArrayIterator<T> {
-    checkNoRange('list.values', arguments);
     return this.#iterator((value) => value);
   }
 
   /** Iterates over `[index, element]` pairs as they are at this call. See {@link values}. */
   entries(): ArrayIterator<[number, T]> {
-    checkNoRange('list.entries', arguments);
     return this.#iterator((value, index) => [index, value]);
   }
 
@@ -215,7 +205,9 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    */
   forEach(callback: (value: T, index: number, list: this) => void, thisArg?: unknown): void {
     checkFunction('callback', callback);
-    for (const [index, value] of this.entries()) callback.call(thisArg, value, index, this);
+    iterating(this, () => {
+      for (const [index, value] of this.entries()) callback.call(thisArg, value, index, this);
+    });
   }
 
   /** Iterates over the elements as they are at this call. See {@link values}. */
@@ -228,13 +220,11 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * length; use {@link append} to avoid that conflict.
    */
   push(...values: T[]): Promise<number> {
-    warnOfTrailingOptions('list.push', values);
     return this.change<number>([APPEND, ...values], [END]);
   }
 
   /** Adds values at the end and blocks until the change is in the log. Returns the new length. */
   pushSync(...values: T[]): number {
-    warnOfTrailingOptions('list.pushSync', values);
     return this.changeSync<number>([APPEND, ...values], [END]);
   }
 
@@ -243,13 +233,11 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * nothing, so it never makes its transaction retry.
    */
   append(...values: T[]): Promise<void> {
-    warnOfTrailingOptions('list.append', values);
     return this.write([APPEND, ...values], [END]);
   }
 
   /** Adds values at the end and blocks until they are in the log. See {@link append}. */
   appendSync(...values: T[]): void {
-    warnOfTrailingOptions('list.appendSync', values);
     this.writeSync([APPEND, ...values], [END]);
   }
 
@@ -260,13 +248,11 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    *   the change is applied. The list is then unchanged.
    */
   insert(index: number, value: T): Promise<void> {
-    warnOfSurplus('list.insert', arguments, 2);
     return this.#changeAtAsync<void>([INSERT, index, value], []);
   }
 
   /** Inserts a value and blocks until the change is in the log. See {@link insert}. */
   insertSync(index: number, value: T): void {
-    warnOfSurplus('list.insertSync', arguments, 2);
     this.#changeAtSync<void>([INSERT, index, value], []);
   }
 
@@ -276,13 +262,11 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
    */
   set(index: number, value: T): Promise<void> {
-    warnOfSurplus('list.set', arguments, 2);
     return this.#changeAtAsync<void>([SET, index, value], [index]);
   }
 
   /** Replaces an element and blocks until the change is in the log. See {@link set}. */
   setSync(index: number, value: T): void {
-    warnOfSurplus('list.setSync', arguments, 2);
     this.#changeAtSync<void>([SET, index, value], [index]);
   }
 
@@ -292,24 +276,21 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
    * @throws `ERR_INVALID_ARGUMENT` if `index` is negative or has no element when the change is applied.
    */
   delete(index: number): Promise<T> {
-    warnOfSurplus('list.delete', arguments, 1);
     return this.#changeAtAsync<T>([DELETE, index], []);
   }
 
   /** Removes an element, blocks until the change is in the log, and returns it. See {@link delete}. */
   deleteSync(index: number): T {
-    warnOfSurplus('list.deleteSync', arguments, 1);
     return this.#changeAtSync<T>([DELETE, index], []);
   }
 
   /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
-    return rejectRange('list.clear', arguments) ?? this.write([CLEAR]);
+    return this.write([CLEAR]);
   }
 
   /** Removes all elements and blocks until the change is in the log. */
   clearSync(): void {
-    checkClear('list.clearSync', arguments);
     this.writeSync([CLEAR]);
   }
 
@@ -466,6 +447,17 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
     for (let index = from; index < to; index++) this.ready(index);
   }
 }
+
+checkCalls(TangoList.prototype, 'list', {
+  sync: `at(index) slice(start?, end?) indexOf(value, fromIndex?) includes(value, fromIndex?)
+    toArray() values() entries() forEach(callback, thisArg?)`,
+  async: `push(...values) append(...values) insert(index, value) set(index, value) delete(index)
+    clear()`,
+  remedies: {
+    delete: 'call it once for each element',
+    clear: 'to delete one element, write list.delete(index)',
+  },
+});
 
 function batchAt<T>(elements: CountedTree<T>, from: number): T[] {
   return elements.slice(from, Math.min(from + READ_BATCH_SIZE, elements.length));

@@ -2,6 +2,7 @@
 
 import { TangoError } from '../../common/tango-error.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
+import { checkCalls } from '../../runtime/objects/base/signatures.ts';
 import type { SessionHold } from '../../runtime/objects/sessions/own-session.ts';
 
 /** Describes a thread that holds a lock. See {@link TangoLock.holder}. */
@@ -104,3 +105,7 @@ export class LockHold implements AsyncDisposable {
     );
   }
 }
+
+checkCalls(LockHold.prototype, 'hold', {
+  async: 'release()',
+});

@@ -1,7 +1,6 @@
 /** The public API of a lock (Tango, section 3). The state of all locks is in LockTable. */
 
 import { asSignal, checkInteger, checkKeys } from '../../common/arguments.ts';
-import { warnOfSurplus } from '../../common/ignored-arguments.ts';
 import { checkDurability, type ObjectOptions } from '../../runtime/log/durability.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import { defineInspection } from '../../runtime/objects/base/inspection.ts';
@@ -9,6 +8,7 @@ import {
   inTransactionError,
   type ObjectBinding,
 } from '../../runtime/objects/base/object-binding.ts';
+import { checkCalls } from '../../runtime/objects/base/signatures.ts';
 import type { LockHold, LockHolder } from './lock-hold.ts';
 import { describeOperation, type LockSettings, LockTable } from './lock-table.ts';
 
@@ -132,7 +132,6 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquire(): Promise<LockHold | undefined> {
-    warnOfSurplus('lock.tryAcquire', arguments, 0);
     return this.#locks.tryAcquire(this.name, this.#settings);
   }
 
@@ -147,10 +146,16 @@ export class TangoLock {
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */
   tryAcquireSync(): LockHold | undefined {
-    warnOfSurplus('lock.tryAcquireSync', arguments, 0);
     return this.#locks.tryAcquireSync(this.name, this.#settings);
   }
 }
+
+checkCalls(TangoLock.prototype, 'lock', {
+  async: 'acquire(options?) tryAcquire()',
+  remedies: {
+    tryAcquire: 'to wait for a limited time, write lock.acquire({ signal })',
+  },
+});
 
 defineInspection(TangoLock.prototype, ({ holders, waiting }) => ({ value: { holders, waiting } }));
 

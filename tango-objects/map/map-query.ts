@@ -1,14 +1,19 @@
 /** The options that only reads have, `equals` and `after`, and the cursor for a range that may use them. */
+
 import { checkKeys, invalid } from '../../common/arguments.ts';
+import { checkSurplus } from '../../runtime/objects/base/signatures.ts';
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
-import { compareKeys, normalizeIndexValue, normalizeKey } from '../collections/key-order.ts';
+import { checkBoundType } from '../collections/bound-types.ts';
+import { compareKeys } from '../collections/key-order.ts';
 import {
   BOUNDS,
   checkRange,
+  ENDS,
   FULL_RANGE,
   type IndexRangeOptions,
   type IndexValueOptions,
   type KeyRange,
+  normalizeBound,
   RANGE_OPTIONS,
 } from '../collections/key-range.ts';
 import { isRanked, type QueryCursor } from '../collections/ranked-cursor.ts';
@@ -22,6 +27,8 @@ type QueryOptions = KeyRange & Pick<IndexRangeOptions, 'equals' | 'after'>;
 export interface Query extends Omit<QueryOptions, 'equals'> {
   /** The encoding of `equals`, if the bounds also admit values that find() distinguishes from it. */
   readonly exactly?: ObjectKey | undefined;
+  /** Set if the bounds stand for `equals`, which may have any type. */
+  readonly isEquality?: boolean;
 }
 
 const QUERY_OPTIONS = [...RANGE_OPTIONS, 'equals', 'after'];
@@ -36,16 +43,17 @@ export function checkQuery(what: string, options: QueryOptions = FULL_RANGE): Qu
   if (after.value === undefined || after.key === undefined)
     throw invalid('after', after, '{ value, key }, with the index value and the key of a row');
   checkKeys('after', after, ['value', 'key']);
-  const row = { value: normalizeIndexValue(after.value), key: normalizeKey(after.key) };
-  return { ...query, after: row };
+  const value = normalizeBound('after.value', after.value, query.index);
+  return { ...query, after: { value, key: normalizeBound('after.key', after.key) } };
 }
 
 /** Whether the options select one index value and nothing else, which keys() can pass to find(). */
 export function selectsValue(options: unknown): options is IndexValueOptions {
   if (typeof options !== 'object' || options === null || !has(options, 'equals')) return false;
   checkKeys('keys', options, QUERY_OPTIONS);
-  const { gte, gt, lte, lt, prefix, reverse, offset, limit, after } = options as QueryOptions;
-  return [gte, gt, lte, lt, prefix, reverse, offset, limit, after ?? undefined].every(
+  if ('prefix' in options) return false;
+  const { gte, gt, lte, lt, reverse, offset, limit, after } = options as QueryOptions;
+  return [gte, gt, lte, lt, reverse, offset, limit, after ?? undefined].every(
     (one) => one === undefined,
   );
 }
@@ -76,6 +84,43 @@ export function queryCursor<K, V>(
   return cursor;
 }
 
+/**
+ * Throws ERR_INVALID_ARGUMENT if a bound or `after` has another type than the keys or index values around it.
+ * The map and the index must suit the query, as queryCursor() requires.
+ */
+export function checkBounds<K, V>(
+  entries: VersionedEntries<K, unknown>,
+  indexes: () => KeyIndexes<K, V>,
+  query: Query,
+): void {
+  const { index, after } = query;
+  const check = (name: string, bound: unknown, all: KeyRange): void =>
+    checkBoundType(name, bound, queryCursor(entries, indexes, all, false).neighborsOf(bound));
+  const all = index === undefined ? FULL_RANGE : { index };
+  for (const name of query.isEquality ? [] : ENDS)
+    if (query[name] !== undefined) check(name, query[name], all);
+  if (after === undefined) return;
+  check('after.value', after.value, all);
+  check('after.key', after.key, FULL_RANGE);
+}
+
+/** Whether checkBounds() has anything to check. */
+export function hasBounds({ gte, gt, lte, lt, after }: Query): boolean {
+  return (gte ?? gt ?? lte ?? lt ?? after ?? undefined) !== undefined;
+}
+
+/** Implements `seek()` of the iterator over a query. */
+export function seekTo(
+  cursor: QueryCursor<unknown, unknown>,
+  { index }: Query,
+  args: unknown[],
+): void {
+  checkSurplus('iterator.seek', ['key'], args);
+  const bound = normalizeBound('seek', args[0], index);
+  checkBoundType('seek', bound, cursor.neighborsOf(bound));
+  cursor.seek(bound);
+}
+
 function withEquals(range: KeyRange, equals: unknown): Query {
   if (range.index === undefined) throw invalid('index', undefined, 'given together with equals');
   const bound = BOUNDS.find((name) => range[name] !== undefined);
@@ -86,7 +131,7 @@ function withEquals(range: KeyRange, equals: unknown): Query {
   if (value === undefined)
     throw invalid('equals', equals, 'a value that can be sorted; use find()');
   const exactly = hasSeveralEncodings(value) ? encoded : undefined;
-  return { ...range, gte: value, lte: value, exactly };
+  return { ...range, gte: value, lte: value, exactly, isEquality: true };
 }
 
 /** An option may be inherited, but a method of the options' class is not an option. */

@@ -1,13 +1,13 @@
 /** A tree of nodes with ZooKeeper's interface: TangoZK (Tango, section 6.3). */
 
 import { checkKeys, checkSignal, invalid } from '../../common/arguments.ts';
-import { warnOfSurplus } from '../../common/ignored-arguments.ts';
 import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { checkStoredArray, checkStoredFields } from '../../common/unknown-format.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
+import { checkCalls } from '../../runtime/objects/base/signatures.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
   ALWAYS_ALLOWED,
@@ -187,7 +187,6 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_NO_NODE` if the node does not exist.
    */
   children(path: string): string[] {
-    warnOfSurplus('namespace.children', arguments, 1);
     checkPath(path);
     for (const key of existenceKeys(path, (node) => this.#tree.has(node))) this.ready(key);
     this.ready(namesKey(path));
@@ -231,13 +230,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    *   encoded.
    */
   set(path: string, data: T, version = ANY_VERSION): Promise<Stat> {
-    warnOfSurplus('namespace.set', arguments, 3);
     return this.#change(() => setOperation(path, data, version));
   }
 
   /** Replaces a node's data and blocks until the change is in the log. See {@link set}. */
   setSync(path: string, data: T, version = ANY_VERSION): Stat {
-    warnOfSurplus('namespace.setSync', arguments, 3);
     return this.#changeBlocking(setOperation(path, data, version));
   }
 
@@ -251,13 +248,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * @throws `ERR_INVALID_ARGUMENT` if the path is the root, or `version` is not an integer of at least -1.
    */
   delete(path: string, version = ANY_VERSION): Promise<void> {
-    warnOfSurplus('namespace.delete', arguments, 2);
     return this.#change(() => deleteOperation(path, version));
   }
 
   /** Deletes a node and blocks until the change is in the log. See {@link delete}. */
   deleteSync(path: string, version = ANY_VERSION): void {
-    warnOfSurplus('namespace.deleteSync', arguments, 2);
     this.#changeBlocking(deleteOperation(path, version));
   }
 
@@ -287,13 +282,11 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
    * ```
    */
   multi(changes: readonly NodeChange<T>[]): Promise<NodeResult[]> {
-    warnOfSurplus('namespace.multi', arguments, 1);
     return this.#change(() => multiOperation(changes, this.#holdSession));
   }
 
   /** Applies several changes atomically and blocks until they are in the log. See {@link multi}. */
   multiSync(changes: readonly NodeChange<T>[]): NodeResult[] {
-    warnOfSurplus('namespace.multiSync', arguments, 1);
     return this.#changeBlocking(multiOperation(changes, this.#holdSession));
   }
 
@@ -645,6 +638,12 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     return this.#watches.add(nodes, checkSignal(signal));
   }
 }
+
+checkCalls(TangoNamespace.prototype, 'namespace', {
+  sync: 'get(path) exists(path) children(path) watch(path, options?)',
+  async: `create(path, data?, options?) set(path, data, version?) delete(path, version?)
+    multi(changes) move(path, other, toPath?) watchOnce(path, kind, options?)`,
+});
 
 /**
  * Returns the estimated growth of the encoded state in bytes. The operation is applied to `context.tree`

@@ -1,13 +1,13 @@
 /** A first-in, first-out queue whose producers never conflict with each other (Tango, section 3). */
 
 import { abortedError, checkKeys, checkSignal } from '../../common/arguments.ts';
-import { warnOfSurplus, warnOfTrailingOptions } from '../../common/ignored-arguments.ts';
 import { checkStoredNumber } from '../../common/unknown-format.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { ANY_LENGTH, OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
+import { checkCalls } from '../../runtime/objects/base/signatures.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
   ALWAYS_ALLOWED,
@@ -27,7 +27,6 @@ import {
   type Stored,
   toStored,
 } from '../base/stored-value.ts';
-import { checkClear, checkNoRange, rejectRange } from '../base/unsupported-range.ts';
 import { WaitQueue } from '../base/wait-queue.ts';
 import { END, LazyIterator } from '../collections/lazy-iterator.ts';
 
@@ -115,7 +114,6 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    * change. With etcd, await {@link Tango.sync} first to see the latest changes of other processes.
    */
   peek(): T | undefined {
-    warnOfSurplus('queue.peek', arguments, 0);
     this.#readHead();
     return forReader(this.#elements[this.#head - this.#first]);
   }
@@ -128,7 +126,6 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Iterates over the elements as they are at this call, oldest first, without removing them. */
   values(): ArrayIterator<T> {
-    checkNoRange('queue.values', arguments);
     this.ready();
     const elements = this.#elements as Stored<T>[];
     const end = elements.length;
@@ -154,13 +151,11 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    * nothing.
    */
   push(...values: T[]): Promise<void> {
-    warnOfTrailingOptions('queue.push', values);
     return this.write([PUSH, ...values], [TAIL]);
   }
 
   /** Adds values at the end and blocks until they are in the log. See {@link push}. */
   pushSync(...values: T[]): void {
-    warnOfTrailingOptions('queue.pushSync', values);
     this.writeSync([PUSH, ...values], [TAIL]);
   }
 
@@ -170,14 +165,12 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
    * element is lost. To prevent that, shift it in a transaction that also stores it elsewhere.
    */
   shift(): Promise<T | undefined> {
-    warnOfSurplus('queue.shift', arguments, 0);
     if (this.#binding.isInBody()) return Promise.resolve(this.shiftSync());
     return this.#shift().then(elementOf);
   }
 
   /** Removes the first element, blocks until the change is in the log, and returns it. See {@link shift}. */
   shiftSync(): T | undefined {
-    warnOfSurplus('queue.shiftSync', arguments, 0);
     if (this.#binding.isInBody()) this.#readHead();
     else this.#binding.consumer?.beforeRemoval(this.#tail - this.#head);
     return elementOf(this.changeSync<Shifted<T>>([SHIFT], [HEAD]));
@@ -204,12 +197,11 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** Removes all elements, and resolves once the change is in the log. In a transaction, it reads nothing. */
   clear(): Promise<void> {
-    return rejectRange('queue.clear', arguments) ?? this.write([CLEAR]);
+    return this.write([CLEAR]);
   }
 
   /** Removes all elements and blocks until the change is in the log. */
   clearSync(): void {
-    checkClear('queue.clearSync', arguments);
     this.writeSync([CLEAR]);
   }
 
@@ -356,6 +348,14 @@ export class TangoQueue<T = unknown> extends SlicedObject<Operation<T>> {
     this.#first = this.#head;
   }
 }
+
+checkCalls(TangoQueue.prototype, 'queue', {
+  sync: 'peek() values()',
+  async: 'push(...values) shift() take(options?) clear()',
+  remedies: {
+    shift: 'call it once for each element, or wait with queue.take()',
+  },
+});
 
 function elementOf<T>(shifted: Shifted<T>): T | undefined {
   return shifted === EMPTY ? undefined : mutableCopyOf(shifted as Stored<T>);

@@ -117,7 +117,10 @@ export async function openerOf(
   }
   const { attach, open } = (await import(build)) as typeof import('../../../index.ts');
   return async () => {
-    const tango = await (handle ? attach(handle) : open(options));
+    const { directory, ...others } = options;
+    const tango = await (handle
+      ? attach(handle)
+      : open(directory ? { ...others, directory } : others));
     const map = await openTangolog(tango, isSorted ? 'sorted-map' : 'map');
     return { ...map, tango, [Symbol.asyncDispose]: () => tango.close() } as OpenMap;
   };

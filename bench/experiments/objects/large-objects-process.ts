@@ -52,7 +52,7 @@ const KINDS = {
 
 async function main([{ directory }, { kind, elements, fills }]: [StoreOptions, Task]) {
   const before = process.cpuUsage();
-  const tango = await open({ directory });
+  const tango = await open(directory ? { directory } : {});
   const { add, size } = await KINDS[kind](tango);
   for (let from = 0; fills && from < elements; from += BATCH) {
     const batch = Array.from({ length: Math.min(BATCH, elements - from) }, (_, i) => from + i);

@@ -47,7 +47,7 @@ export const experiment: Experiment<typeof parameters> = {
         );
         if (names.length === 0) continue;
         using folder = new TrialFolder(tmpdir());
-        const tango = await open({ directory: disk ? folder.path : undefined });
+        const tango = await open(disk ? { directory: folder.path } : {});
         await using tangolog = await callsOn(tango, window);
         await fill(tangolog);
         for (const name of names) {

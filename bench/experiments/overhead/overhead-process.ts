@@ -189,7 +189,8 @@ async function load({ peer, peersFolder, processes }: Subject) {
     return (directory?: string) => usersInPeer(loaded, `${directory}/database`);
   }
   const { open } = await importPackage();
-  return async (directory?: string) => usersIn(await open({ directory, processes }));
+  return async (directory?: string) =>
+    usersIn(await open(directory ? { directory, processes } : {}));
 }
 
 function importPackage(): Promise<typeof import('../../../index.ts')> {

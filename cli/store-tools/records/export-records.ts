@@ -1,7 +1,6 @@
 /** `tangolog export --map`: writes one map as CSV or JSON Lines (docs/guides/exporting.md). */
 import { setFlagsFromString } from 'node:v8';
-import { hint, show } from '../../../common/arguments.ts';
-import { isPlain } from '../../../common/ignored-arguments.ts';
+import { hint, isPlain, show } from '../../../common/arguments.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { CsvWriter } from '../../../common/text/csv.ts';
 import type { NamedObject } from '../../../runtime/objects/hosting/directory.ts';

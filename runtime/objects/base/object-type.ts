@@ -1,10 +1,12 @@
 /** Object classes: validation of types and names, instantiation, and comparison of options. */
+
 import { isDeepStrictEqual, types } from 'node:util';
 import { timeOf } from '../../../common/dates.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { invalid } from '../records/log.ts';
 import { classOf } from '../values/value-class.ts';
 import type { ObjectBinding, ObjectPlayer } from './object-binding.ts';
+import { versionOfClass } from './object-version.ts';
 import { ReplicatedObject } from './replicated-object.ts';
 
 /**
@@ -103,6 +105,7 @@ export function checkObject(type: unknown, name: unknown): void {
     const expected = `a string of 1 to ${NAME_BYTES_MAX} bytes, by default the class's name`;
     throw invalid('typeName', typeName, expected);
   }
+  versionOfClass(type);
   checkName(name);
 }
 

@@ -6,6 +6,7 @@
  *
  *   operation of a version update    0, which starts no encoded value · version (32 bits)
  */
+import { show } from '../../../common/arguments.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { type ObjectId, RELOCATION_KEYS, type Update } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
@@ -38,25 +39,18 @@ export const BUILT_IN_TYPE_NAMES: readonly string[] = [
   'sorted-map',
 ];
 
-/** The classes whose ignored version this thread has reported. */
-const warnedClasses = new WeakSet<object>();
-
-/**
- * Returns the version of a class, or undefined if it has none. A static member `version` that is not a valid
- * version may serve another purpose, so it is ignored. An ignored number causes one warning per class.
- */
+/** Returns the version of a class, or undefined if it has none. Throws ERR_INVALID_ARGUMENT if it is invalid. */
 export function versionOfClass(type: object): number | undefined {
   const { version, typeName = '', name } = type as Partial<VersionedClass>;
-  if (typeof version !== 'number' || BUILT_IN_TYPE_NAMES.includes(typeName)) return undefined;
-  if (Number.isInteger(version) && version >= 0 && version <= VERSION_MAX) return version;
-  if (!warnedClasses.has(type)) {
-    warnedClasses.add(type);
-    const values = `class=${name}, version=${version}`;
-    const remedy = `use an integer from 0 to ${VERSION_MAX}, or rename the field`;
-    const text = `the static version of a class is ignored: ${values}; ${remedy}`;
-    process.emitWarning(text, { type: 'TangoWarning', code: 'TANGO_VERSION_IGNORED' });
-  }
-  return undefined;
+  if (version === undefined) return undefined;
+  const isBuiltIn = BUILT_IN_TYPE_NAMES.includes(typeName);
+  const isValid = typeof version === 'number' && Number.isInteger(version) && version >= 0;
+  if (isValid && version <= VERSION_MAX && !isBuiltIn) return version;
+  const remedy = isBuiltIn
+    ? 'give the subclass its own static typeName'
+    : `use an integer from 0 to ${VERSION_MAX}`;
+  const text = `the class cannot have this static version: class=${name}, version=${show(version)}`;
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; ${remedy}, or rename the field`);
 }
 
 /** Creates a version update. Like a relocation, it causes no conflict and appears in no feed. */

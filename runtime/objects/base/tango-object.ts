@@ -1,6 +1,8 @@
 /** The base class of an application's own objects. */
+
 import { defineInspection } from './inspection.ts';
 import { ReplicatedObject } from './replicated-object.ts';
+import { checkCalls } from './signatures.ts';
 
 /**
  * The base class for your own replicated objects. Open an instance with `tango.object(Type, name)`.
@@ -86,3 +88,8 @@ export abstract class TangoObject<Operation = unknown> extends ReplicatedObject<
     );
   }
 }
+
+checkCalls(TangoObject.prototype, 'object', {
+  sync: 'query(read, key?) operationAt(find, key?)',
+  async: 'update(operation, keys?)',
+});

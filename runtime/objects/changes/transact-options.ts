@@ -2,6 +2,7 @@
 
 import { types } from 'node:util';
 import { stackOf, TangoError, withUnknownOutcome } from '../../../common/tango-error.ts';
+import { isOwnPromise } from '../base/signatures.ts';
 import {
   abortedError,
   checkDurability,
@@ -72,7 +73,8 @@ export function checkTransact(body: unknown, options?: TransactOptions): Checked
   if (typeof body !== 'function') throw invalid('body', body, 'a function');
   // Reject functions that do not run to completion when called: 'AsyncFunction', 'GeneratorFunction' …
   const kind = (body as { [Symbol.toStringTag]?: unknown })[Symbol.toStringTag];
-  if (typeof kind === 'string' && kind.endsWith('Function')) throw asyncBodyError();
+  if (typeof kind === 'string' && kind.endsWith('Function'))
+    throw asyncBodyError('the function was not run, so nothing was changed');
   if (options === undefined) return NO_OPTIONS;
   checkKeys('transact', options, KEYS);
   const { retries = RETRIES, readOnly = false, stale = false } = options;
@@ -101,18 +103,20 @@ export function checkMayAttempt(
   throw new TangoError('ERR_CONFLICT', `${text}; read fewer keys, or increase the option retries`);
 }
 
-/** Throws if `result` is a promise: a transaction function that continued later would have no snapshot. */
+/**
+ * Throws if `result` is a promise, or an array with the promise of an async function of the application. Code
+ * that continues later has no snapshot, and its changes take effect on their own.
+ */
 export function checkResult<T>(result: T): T {
-  if (result === undefined || result === null) return result;
-  const { then } = result as { then?: unknown };
-  if (typeof then !== 'function') return result;
-  // Changes that the function makes after an `await` take effect on their own.
-  const error = withUnknownOutcome(asyncBodyError());
-  // The rest of the function is not part of the transaction. Warn if it fails, since no caller sees that
-  // error.
-  if (types.isPromise(result)) {
-    result.catch((cause) => {
-      error.cause ??= cause;
+  if (!isThenable(result) && !(Array.isArray(result) && hasForeignPromise(result))) return result;
+  const effect =
+    'the transaction was rolled back, but changes that follow an await take effect outside it';
+  const error = withUnknownOutcome(asyncBodyError(effect));
+  // Warn if the rest of the function fails, since no caller sees that error.
+  for (const promise of [result as unknown].flat(2).filter(types.isPromise)) {
+    promise.catch((cause) => {
+      if (error.cause !== undefined) return;
+      error.cause = cause;
       process.emitWarning(`${error.message}; it failed later: ${cause}`, {
         code: error.code,
         detail: stackOf(cause),
@@ -122,9 +126,19 @@ export function checkResult<T>(result: T): T {
   throw error;
 }
 
-function asyncBodyError(): TangoError {
+/** Also checks the elements of nested arrays, such as `[key, promise]`. */
+function hasForeignPromise(elements: readonly unknown[]): boolean {
+  const isForeign = (value: unknown): boolean => isThenable(value) && !isOwnPromise(value);
+  return elements.some((one) => (Array.isArray(one) ? one.some(isForeign) : isForeign(one)));
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as { then?: unknown } | null | undefined)?.then === 'function';
+}
+
+function asyncBodyError(effect: string): TangoError {
   const text =
-    'a transaction function must not be async or return a promise, so nothing was changed; use Sync ' +
+    `a transaction function must not be async or return promises: ${effect}; use Sync ` +
     'methods such as setSync() in it, and await other work before or after the transaction';
   return new TangoError('ERR_ASYNC_TRANSACTION', text);
 }

@@ -12,6 +12,7 @@ import { retainedBytes } from '../playback/recent-entries.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { EntryLoader, isTrimmedError } from '../records/entry-loader.ts';
 import {
+  checkDefined,
   checkInteger,
   checkKeys,
   checkPosition,
@@ -108,7 +109,7 @@ export interface ChangesOptions {
    * The feed follows an object across a {@link Tango.rename}, whether you pass its old or its new name.
    * @default All objects.
    */
-  readonly objects?: readonly string[] | undefined;
+  readonly objects?: readonly string[];
   /**
    * Where the feed starts, inclusive: a position, or a change within an entry. To resume after a change,
    * pass `{ position, index: index + 1 }`.
@@ -159,6 +160,7 @@ export function readChanges(
 ): FeedIterable<Change> {
   context.openState.check();
   checkKeys('changes', options, KEYS);
+  checkDefined(options, 'objects', 'to follow all objects');
   const { client, openState } = context;
   context.syncStore();
   const { from = client.tail(), to, objects, drops = false, renames = false } = options;

@@ -4,8 +4,7 @@
  * sharing of equal fields between jobs, and export and import.
  */
 
-import { checkInteger, checkKeys, invalid } from '../../../common/arguments.ts';
-import { warnOfSurplus, warnOfUnknown, warnOnce } from '../../../common/ignored-arguments.ts';
+import { checkDefined, checkInteger, checkKeys, invalid } from '../../../common/arguments.ts';
 import { checkCron, checkTimeZone } from './job-cron.ts';
 import type { JobListOptions } from './job-types.ts';
 
@@ -260,26 +259,17 @@ export interface JobPage {
   readonly limit?: number;
 }
 
-/**
- * Returns the page that the arguments of list() select. Other options and arguments cause at most a warning,
- * because the method may serve as a callback. So does an invalid group, which matches no job.
- */
-export function checkListPage(args: ArrayLike<unknown>): JobPage {
-  const { group, offset, limit } = (args[1] ?? {}) as JobListOptions;
-  warnOfUnknown('jobs.list', args, 1, ['group', 'offset', 'limit']);
-  if ((group ?? offset ?? limit) === undefined) warnOfSurplus('jobs.list', args, 1);
-  if (typeof (group ?? '') !== 'string')
-    warnOnce(`jobs.list() finds no jobs, because a group is a string: type=${typeof group}`);
-  const isUnlimited = limit === undefined || limit === null || limit === Infinity;
+/** Validates the options of `jobs.list()`. Throws ERR_INVALID_ARGUMENT. */
+export function checkListPage(options: JobListOptions): JobPage {
+  checkKeys('list', options, ['group', 'offset', 'limit']);
+  checkDefined(options, 'group', 'to list the jobs of all groups');
+  const { group, offset, limit = Infinity } = options;
+  if (group !== undefined) checkName('group', group);
+  // The offset may come from the query of a URL.
+  const skipped = typeof offset === 'string' && /^\d+$/.test(offset) ? Number(offset) : offset;
   return {
-    group: group ?? undefined,
-    offset: offsetOf(offset),
-    limit: isUnlimited ? Infinity : checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER),
+    group,
+    offset: checkInteger('offset', skipped ?? 0, 0, Number.MAX_SAFE_INTEGER),
+    limit: limit === Infinity ? limit : checkInteger('limit', limit, 0, Number.MAX_SAFE_INTEGER),
   };
-}
-
-/** Never throws: see JobListOptions.offset. */
-function offsetOf(value: unknown): number {
-  const offset = ['number', 'string', 'bigint'].includes(typeof value) ? Number(value) : 0;
-  return offset > 0 ? Math.floor(offset) : 0;
 }

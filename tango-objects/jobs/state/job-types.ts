@@ -66,13 +66,12 @@ export interface JobListOptions {
   /**
    * Lists only the jobs of this group, to which `offset` and `limit` then apply. For waiting jobs, this sorts
    * the group's jobs. For the other states, it reads the jobs of all groups.
-   * @default All jobs, with or without a group.
+   * @default All jobs, with or without a group. `undefined` is rejected.
    */
-  readonly group?: string | undefined;
+  readonly group?: string;
   /**
    * The number of jobs to skip at the start of the list. Skipping takes time for each job, but does not copy
-   * its data. A numeric string is converted, a fraction is rounded down, and a negative or non-numeric value
-   * counts as 0.
+   * its data. It is a non-negative integer or, as from the query of a URL, a string of digits or `null`.
    * @default `0`
    */
   readonly offset?: number | string | null | undefined;

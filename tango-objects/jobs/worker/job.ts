@@ -2,6 +2,7 @@
 
 import { TangoError } from '../../../common/tango-error.ts';
 import { timeSliced } from '../../../runtime/log/time-slices.ts';
+import { checkCalls } from '../../../runtime/objects/base/signatures.ts';
 import { mutableCopyOf } from '../../base/stored-value.ts';
 import type { JobEntry } from '../state/job-entry.ts';
 import { checkMs, zeroIfNegative } from '../state/job-options.ts';
@@ -176,6 +177,13 @@ export class Job<T = unknown> {
     if (!(await this.#control.end(ending()))) throw lostError(this.key);
   }
 }
+
+checkCalls(Job.prototype, 'job', {
+  async: 'finish() retryIn(ms) fail(error) progress(value)',
+  remedies: {
+    finish: 'the result of a job is what its function returns',
+  },
+});
 
 function postponement(ms: number): JobEnding {
   const delayMs = zeroIfNegative(ms);

@@ -184,7 +184,11 @@ for (const where of ['in memory', 'on disk']) {
       const options = { logBytes: Infinity, entryBytesMax: 2 ** 16 };
       const one = await (where === 'on disk'
         ? logs.openOnDisk('later', options)
-        : logs.openWithThreads({ ...options, directory: undefined, durability: undefined }));
+        : logs.openWithThreads({
+            ...options,
+            directory: undefined as never,
+            durability: undefined,
+          }));
       const map = await one.map('m');
       const checkpointsAfter = async (mebibytes: number): Promise<number> => {
         for (let i = 0; i < 256 * mebibytes; i++) map.setSync('x', new Uint8Array(4000));

@@ -239,7 +239,7 @@ async function checkRename(
 /** Returns the exported lines, except the first and the last. */
 export async function exportOf(tango: Tango, objects?: string[]): Promise<Fields[]> {
   const lines: Fields[] = [];
-  for await (const line of tango.export({ objects })) lines.push(parseLine(line));
+  for await (const line of tango.export(objects && { objects })) lines.push(parseLine(line));
   return lines.slice(1, -1);
 }
 

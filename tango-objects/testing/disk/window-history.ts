@@ -65,7 +65,7 @@ export async function checkHistory(tango: Tango, steps: readonly number[]): Prom
 /** The positions of the entries of STREAM among those that `log.entries` delivers. */
 export async function positionsOf(tango: Tango, streams?: number[]): Promise<number[]> {
   const positions: number[] = [];
-  for await (const entry of tango.log.entries({ streams })) {
+  for await (const entry of tango.log.entries(streams && { streams })) {
     if (entry.streams.includes(STREAM)) positions.push(entry.position);
   }
   return positions;

@@ -81,9 +81,9 @@ test('fails if a trim removed a rename that it would report, and only then', asy
   const from = await tango.sync();
   await tango.rename('next', 'name');
   await trim(tango);
-  for (const objects of [['name'], ['next'], undefined]) {
-    equal(await codeOf(updatesOf(tango, { from, objects, renames: true })), 'ERR_TRIMMED');
-    deepEqual(await updatesOf(tango, { from, objects }), []);
+  for (const filter of [{ objects: ['name'] }, { objects: ['next'] }, {}]) {
+    equal(await codeOf(updatesOf(tango, { from, ...filter, renames: true })), 'ERR_TRIMMED');
+    deepEqual(await updatesOf(tango, { from, ...filter }), []);
   }
   deepEqual(await updatesOf(tango, { from, objects: ['renamed earlier'], renames: true }), []);
 });
@@ -114,7 +114,7 @@ test('fails at the first change of a forgotten object that it follows', async ()
   for (const objects of [['name'], undefined]) {
     const tango = await logs.open();
     const counter = await tango.counter('name');
-    const feed = tango.changes({ objects })[Symbol.asyncIterator]();
+    const feed = tango.changes(objects && { objects })[Symbol.asyncIterator]();
     await counter.add(1);
     await within(TIMEOUT_MS, 'the first change', feed.next());
     const position = await tango.sync();

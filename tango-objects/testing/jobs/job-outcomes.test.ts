@@ -343,7 +343,7 @@ test('get() and list() report groups, and list() selects one group in each state
     assert.not.ok('group' in jobs.get(`${state} undefined`)!);
     assert.equal(jobs.list(state, { group: 'c' }), []);
     for (const group of [undefined, null])
-      assert.equal(jobs.list(state, { group: group as undefined }), jobs.list(state));
+      assert.throws(() => jobs.list(state, { group: group as never }), /group=(undefined|null)/);
   }
   await jobs.add('first', { key: 'a', group: 'b', priority: 1, everyMs: KEPT.keepMs });
   await jobs.add('last', { group: 'b', priority: -1 });

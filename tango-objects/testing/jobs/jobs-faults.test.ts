@@ -384,7 +384,7 @@ test("a 'commit' object in a 'later' log starts and finishes jobs only once that
 
 test("work() rejects if the disk fails before a job's result is durable", async () => {
   const { directory } = await places.newLog('on disk');
-  const tango = await logs.openWithThreads({ directory });
+  const tango = await logs.openWithThreads({ directory: directory! });
   const jobs = await tango.jobs('jobs');
   await jobs.add('x');
   const stop = new AbortController();

@@ -24,7 +24,11 @@ async function namesOf(tango: Tango): Promise<string[]> {
 /** Returns the changes of counters from a position on, each as the name followed by the number added. */
 async function feedOf(tango: Tango, from: number, objects?: string[]): Promise<string[]> {
   const seen: string[] = [];
-  for await (const { updates } of tango.changes({ objects, from, to: await tango.sync() })) {
+  for await (const { updates } of tango.changes({
+    ...(objects && { objects }),
+    from,
+    to: await tango.sync(),
+  })) {
     seen.push(...updates.map(({ object, operation }) => `${object}${operation}`));
   }
   return seen;
