@@ -73,10 +73,15 @@ export function checkKeys(what: string, options: unknown, known: readonly string
   }
 }
 
-/** Rejects a primitive, and a value such as a Date or an AbortSignal, which would pass for empty options. */
+/**
+ * Rejects a primitive, and a value such as a Date or an AbortSignal, which would pass for empty options. An
+ * AbortController has an option, its `signal`.
+ */
 function checkNotBuiltIn(what: string, options: unknown, known: readonly string[]): void {
   const name = Object.prototype.toString.call(options).slice('[object '.length, -1);
-  if (name === 'Object') return;
+  const isGiven = (option: string): boolean =>
+    !['undefined', 'function'].includes(typeof Object(options)[option]);
+  if (name === 'Object' || known.some(isGiven)) return;
   const shown =
     typeof options === 'object' && options !== null ? `class=${name}` : `options=${show(options)}`;
   const text = `options must be an object: ${shown}; ${what} accepts { ${known.join(', ')} }`;

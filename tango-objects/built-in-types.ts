@@ -103,19 +103,19 @@ export const BUILT_IN_TYPES: readonly TypeDescriptor<unknown>[] = [
   defineType<AnyMap>({
     type: TangoMap,
     preview: previewMap,
-    countElements: (map) => map.size,
+    countElements: TangoMap.storedCountOf,
     lines: mapLines,
   }),
   defineType<AnyMap>({
     type: TangoSortedMap,
     preview: previewMap,
-    countElements: (map) => map.size,
+    countElements: TangoMap.storedCountOf,
     lines: mapLines,
   }),
   defineType<AnyMap>({
     type: TangoLogMap,
     preview: previewMap,
-    countElements: (map) => map.size,
+    countElements: TangoMap.storedCountOf,
     lines: { ...mapLines, options: { values: 'log' } },
   }),
   defineType<TangoSet>({

@@ -147,6 +147,15 @@ export class EntrySlabs<K, V> {
     return keys;
   }
 
+  countDue(now: number): number {
+    let count = 0;
+    for (const [slab, deadlines] of this.#deadlines.entries()) {
+      if (deadlines === undefined || this.#earliest[slab] > now) continue;
+      for (let i = 0; i < SLAB_SIZE; i++) if (deadlines[i] <= now) count++;
+    }
+    return count;
+  }
+
   /** Returns a cursor over a snapshot of the entries in [start, end). */
   cursor<T>(start: number, end: number, keyOf: (key: K) => T): Cursor<T, V> {
     this.#generation++;

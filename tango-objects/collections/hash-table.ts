@@ -106,6 +106,10 @@ export class HashTable<K, V> implements Iterable<[key: K, value: V, version: num
     return this.#entries.due(now, max);
   }
 
+  countDue(now: number): number {
+    return this.#entries.countDue(now);
+  }
+
   set(key: K, value: V, version: number, deadline = NEVER): void {
     const inShard = this.#shards?.[shardOf(key)].get(key);
     const entry = inShard ?? this.#first.get(key);

@@ -69,6 +69,10 @@ export class KeyedMap<K, V> implements VersionedEntries<K, V> {
     return this.#entries.due(now, max).map((id) => this.#keyOf(id));
   }
 
+  countDue(now: number): number {
+    return this.#entries.countDue(now);
+  }
+
   set(key: K, value: V, version = 0, deadline?: number): void {
     const id = keyIdOf(key);
     if (id !== key && isEncoded(id)) this.#rememberKey(id, key);

@@ -18,19 +18,15 @@ export function normalizePaths(what: string, paths: unknown): Paths {
 }
 
 /**
- * Returns a function that reads the paths as `?.` would, but only from own properties. If a single path names
- * a field of an array's elements, the function throws a message, so that the entry is reported.
- * @param warn Receives that message, once for each of several paths. The other fields are still indexed.
+ * Returns a function that reads the paths as `?.` would, except that an inherited method is a missing field.
+ * If a path names a field of an array's elements, the function throws a message.
  */
-export function readerOf(paths: Paths, warn?: (text: string) => void): (value: unknown) => unknown {
+export function readerOf(paths: Paths): (value: unknown) => unknown {
   const all = [paths].flat().map((path) => namesOf('path', path));
+  // An index may fail for every entry, so each text is built once, and has no stack.
   const texts = new Map<Names, string>();
   const onArray = (names: Names, at: number): void => {
-    const known = texts.get(names);
-    const text = known ?? describeArrayPath(names, at);
-    texts.set(names, text);
-    if (typeof paths === 'string') throw text;
-    if (known === undefined) warn?.(text);
+    throw texts.getOrInsertComputed(names, () => describeArrayPath(names, at));
   };
   if (typeof paths === 'string') return (value) => read(value, all[0], onArray);
   return (value) => {
@@ -49,20 +45,25 @@ function read(value: unknown, names: Names, onArray: (names: Names, at: number) 
   let found = value;
   for (let i = 0; i < names.length; i++) {
     if (found === undefined || found === null) return undefined;
-    if (!Object.hasOwn(found, names[i])) {
-      if (isFieldOfElement(found, names[i])) onArray(names, i);
-      return undefined;
-    }
-    found = (found as Record<string, unknown>)[names[i]];
+    const field = fieldOf(found, names[i]);
+    if (field === undefined && isFieldOfElement(found, names[i])) onArray(names, i);
+    found = field;
   }
   return found;
+}
+
+/** Reads an own property, or an inherited property such as the getter of a class. */
+function fieldOf(value: unknown, name: string): unknown {
+  const field = (value as Record<string, unknown>)[name];
+  if (field === undefined || Object.hasOwn(value as object, name)) return field;
+  return typeof field === 'function' || name in Object.prototype ? undefined : field;
 }
 
 /** Whether `value` is an array or a set with an element that has the field. A number selects an element. */
 function isFieldOfElement(value: unknown, name: string): boolean {
   if (!(Array.isArray(value) || value instanceof Set) || /^\d+$/.test(name)) return false;
   for (const one of value)
-    if (typeof one === 'object' && one && Object.hasOwn(one, name)) return true;
+    if (typeof one === 'object' && one && fieldOf(one, name) !== undefined) return true;
   return false;
 }
 

@@ -52,8 +52,9 @@ type Spelling<Name extends string> =
  * The function must be pure: it depends only on its arguments and changes nothing. An array counts as a
  * single index value; see {@link IndexDefinition} for several values per entry.
  *
- * If the function throws or returns an invalid key, the entry is left out, and the next query emits the
- * warning `TANGO_ENTRY_NOT_INDEXED`. A value that cannot be sorted is left out of ranges in the same way.
+ * If the function throws or returns an invalid key, a write fails with `ERR_INVALID_ARGUMENT`. If the map has
+ * such an entry all the same, queries of the index fail with `ERR_NOT_INDEXED`. So do ranges, if a value
+ * cannot be sorted. See docs/reference/objects.md#index-functions.
  */
 export type IndexFunction<K, V> = (value: V, key: K) => unknown;
 

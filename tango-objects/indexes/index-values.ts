@@ -28,7 +28,8 @@ export function isEach<K, V>(index: IndexDefinition<K, V>): index is EachIndex<K
   return typeof index !== 'function' && (index as EachIndex<K, V>).each !== undefined;
 }
 
-function resultOf<K, V>(
+/** Runs the function of an index that has one value for each entry. */
+export function resultOf<K, V>(
   index: Exclude<IndexDefinition<K, V>, EachIndex<K, V>>,
   key: K,
   value: V,

@@ -21,9 +21,8 @@ export function fieldIndex<K, V>(
   fields: Fields,
   isEach: boolean,
   { version, stored }: IndexOptions = {},
-  warn?: (text: string) => void,
 ): IndexDefinition<K, V> {
-  const read = readerOf(fields.paths, warn);
+  const read = readerOf(fields.paths);
   const options = fields.isPortable
     ? { version: showPaths(fields.paths), stored: stored ?? true }
     : { version, stored };
@@ -75,12 +74,7 @@ function resolve<K, V>(what: string, index: unknown, hasCodec: boolean): IndexDe
     throw invalid(`${what}.version`, version, 'a string or a finite number');
   if (isFunction) return index as IndexDefinition<K, V>;
   const fields = { paths: normalizePaths(what, source), isPortable: !hasCodec };
-  return fieldIndex(fields, each !== undefined, options, (text) =>
-    process.emitWarning(`${what}: ${text}`, {
-      type: 'TangoWarning',
-      code: 'TANGO_PATH_THROUGH_ARRAY',
-    }),
-  );
+  return fieldIndex(fields, each !== undefined, options);
 }
 
 function isPaths(value: unknown): boolean {

@@ -29,7 +29,11 @@ type VersionParts = [
   isEach: boolean,
   hasCodec: boolean,
   paths?: Paths,
+  pathRules?: number,
 ];
+
+/** Identifies the rules by which paths are read. Rows that other rules have produced are rebuilt. */
+const PATH_RULES = 2;
 
 /** Returns the version of an index's attachment. textsAttachment() identifies the application's code. */
 export function attachmentVersion<K, V>(
@@ -37,7 +41,7 @@ export function attachmentVersion<K, V>(
   hasCodec: boolean,
 ): string {
   const fields = fieldsOf(index);
-  const rest = fields === undefined ? [hasCodec] : [!fields.isPortable, fields.paths];
+  const rest = fields === undefined ? [hasCodec] : [!fields.isPortable, fields.paths, PATH_RULES];
   return JSON.stringify([ROWS_LAYOUT, index.version, isEach(index), ...rest]);
 }
 

@@ -124,6 +124,17 @@ export class MapExpiry<K> implements Sweepable {
     this.#delete(copies, hasMore);
   }
 
+  /**
+   * Counts the entries that are due, for a read that subtracts them. Call it AFTER all other use of the view:
+   * a transaction expires an entry, so that no transaction that saw one as present can commit after it.
+   */
+  countDue(entries: Pick<VersionedEntries<K, unknown>, 'countDue'>): number {
+    const now = this.time.now();
+    const count = this.#map.entries().earliest > now ? 0 : entries.countDue(now);
+    if (count > 0 && this.time.body !== undefined) this.expire([], true);
+    return count;
+  }
+
   async sweep(): Promise<boolean> {
     const { entries, binding } = this.#map;
     if (this.#isOtherThreadSweeping() || entries().due(this.time.now(), 1).length === 0)

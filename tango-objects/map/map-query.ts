@@ -1,8 +1,9 @@
-/** The options that only reads have, `equals` and `after`, and the cursor for a range that may use them. */
+/** Validates a query, whose options may include `equals` and `after`, and creates its cursor. */
 
 import { checkKeys, invalid } from '../../common/arguments.ts';
 import { checkSurplus } from '../../runtime/objects/base/signatures.ts';
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
+import { freezeOrCopy } from '../base/stored-value.ts';
 import { checkBoundType } from '../collections/bound-types.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import {
@@ -20,6 +21,9 @@ import { isRanked, type QueryCursor } from '../collections/ranked-cursor.ts';
 import type { VersionedEntries } from '../collections/versioned-entries.ts';
 import { hasSeveralEncodings, orderedValue } from '../indexes/index-values.ts';
 import type { KeyIndexes } from '../indexes/key-indexes.ts';
+import { type IndexProblem, notIndexedError } from '../indexes/left-out-entries.ts';
+import type { MapIndex } from '../indexes/map-index.ts';
+import type { MapExpiry } from './map-expiry.ts';
 
 type QueryOptions = KeyRange & Pick<IndexRangeOptions, 'equals' | 'after'>;
 
@@ -32,6 +36,9 @@ export interface Query extends Omit<QueryOptions, 'equals'> {
 }
 
 const QUERY_OPTIONS = [...RANGE_OPTIONS, 'equals', 'after'];
+const VALUE_PROBLEMS: readonly IndexProblem[] = ['failed'];
+const RANGE_PROBLEMS: readonly IndexProblem[] = ['failed', 'unsortable'];
+const NO_ENTRIES: readonly never[] = [];
 
 /** Validates the options of range(), count() or keys(). Throws ERR_INVALID_ARGUMENT. */
 export function checkQuery(what: string, options: QueryOptions = FULL_RANGE): Query {
@@ -104,6 +111,24 @@ export function checkBounds<K, V>(
   check('after.key', after.key, FULL_RANGE);
 }
 
+/**
+ * Throws ERR_NOT_INDEXED if an index leaves out an entry that is not due.
+ * @param isRange Whether the query needs the order of the index values, and not only one value.
+ */
+export function checkComplete<K>(
+  object: string,
+  name: string,
+  index: Pick<MapIndex<K>, 'leftOut'>,
+  isRange: boolean,
+  expiry: MapExpiry<K> | undefined,
+): void {
+  for (const problem of isRange ? RANGE_PROBLEMS : VALUE_PROBLEMS) {
+    for (const { key, values } of index.leftOut(problem) ?? NO_ENTRIES)
+      if (!expiry?.isDue(key))
+        throw notIndexedError(object, name, problem, { key: freezeOrCopy(key), values });
+  }
+}
+
 /** Whether checkBounds() has anything to check. */
 export function hasBounds({ gte, gt, lte, lt, after }: Query): boolean {
   return (gte ?? gt ?? lte ?? lt ?? after ?? undefined) !== undefined;
@@ -125,7 +150,7 @@ function withEquals(range: KeyRange, equals: unknown): Query {
   if (range.index === undefined) throw invalid('index', undefined, 'given together with equals');
   const bound = BOUNDS.find((name) => range[name] !== undefined);
   if (bound !== undefined) throw invalid(bound, range[bound], 'undefined when equals is given');
-  if (equals === undefined) return { ...range, limit: 0 };
+  if (equals === undefined) return { ...range, limit: 0, isEquality: true };
   const encoded = encodeKey(equals);
   const value = orderedValue(encoded);
   if (value === undefined)
