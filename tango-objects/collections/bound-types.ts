@@ -46,6 +46,17 @@ export function checkBoundType(name: string, bound: unknown, neighbors: readonly
   }
 }
 
+/** Whether one key, wherever it sorts, proves that checkBoundType() would accept the bound. */
+export function confirmsType(bound: unknown, key: unknown): boolean {
+  if (key === undefined) return false;
+  if (!Array.isArray(bound)) return typeNameOfKey(bound) === typeNameOfKey(key);
+  if (!Array.isArray(key) || key.length < bound.length) return false;
+  const last = bound.length - 1;
+  return bound.every((one, i) =>
+    i < last ? compareKeys(one, key[i]) === 0 : confirmsType(one, key[i]),
+  );
+}
+
 function typeError(name: string, type: string, expected: string): TangoError {
   const values = `bound=${name}, type=${type}, expected=${expected}`;
   const remedy = 'convert the bound to that type, or use prefix for the start of an array';

@@ -4,12 +4,11 @@ import { checkKeys, invalid } from '../../common/arguments.ts';
 import { checkSurplus } from '../../runtime/objects/base/signatures.ts';
 import { encodeKey, type ObjectKey } from '../../runtime/objects/values/object-key.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
-import { checkBoundType } from '../collections/bound-types.ts';
+import { checkBoundType, confirmsType } from '../collections/bound-types.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import {
   BOUNDS,
   checkRange,
-  ENDS,
   FULL_RANGE,
   type IndexRangeOptions,
   type IndexValueOptions,
@@ -93,22 +92,27 @@ export function queryCursor<K, V>(
 
 /**
  * Throws ERR_INVALID_ARGUMENT if a bound or `after` has another type than the keys or index values around it.
- * The map and the index must suit the query, as queryCursor() requires.
+ * @param cursor The cursor of the query, if there is one. One of its rows usually saves the searches.
  */
 export function checkBounds<K, V>(
   entries: VersionedEntries<K, unknown>,
   indexes: () => KeyIndexes<K, V>,
   query: Query,
+  cursor?: QueryCursor<K, unknown>,
 ): void {
-  const { index, after } = query;
-  const check = (name: string, bound: unknown, all: KeyRange): void =>
+  const { index, after, gte, gt, lte, lt } = query;
+  const check = (name: string, bound: unknown, sample: unknown, all: KeyRange): void => {
+    if (bound === undefined || confirmsType(bound, sample)) return;
     checkBoundType(name, bound, queryCursor(entries, indexes, all, false).neighborsOf(bound));
+  };
+  const sample = cursor?.sample();
   const all = index === undefined ? FULL_RANGE : { index };
-  for (const name of query.isEquality ? [] : ENDS)
-    if (query[name] !== undefined) check(name, query[name], all);
-  if (after === undefined) return;
-  check('after.value', after.value, all);
-  check('after.key', after.key, FULL_RANGE);
+  if (!query.isEquality) {
+    check(gte === undefined ? 'gt' : 'gte', gte ?? gt, sample, all);
+    check(lte === undefined ? 'lt' : 'lte', lte ?? lt, sample, all);
+  }
+  check('after.value', after?.value, sample, all);
+  check('after.key', after?.key, undefined, FULL_RANGE);
 }
 
 /**
@@ -130,8 +134,8 @@ export function checkComplete<K>(
 }
 
 /** Whether checkBounds() has anything to check. */
-export function hasBounds({ gte, gt, lte, lt, after }: Query): boolean {
-  return (gte ?? gt ?? lte ?? lt ?? after ?? undefined) !== undefined;
+export function hasBounds({ gte, gt, lte, lt, after, isEquality }: Query): boolean {
+  return after !== undefined || (!isEquality && (gte ?? gt ?? lte ?? lt) !== undefined);
 }
 
 /** Implements `seek()` of the iterator over a query. */
@@ -142,7 +146,8 @@ export function seekTo(
 ): void {
   checkSurplus('iterator.seek', ['key'], args);
   const bound = normalizeBound('seek', args[0], index);
-  checkBoundType('seek', bound, cursor.neighborsOf(bound));
+  if (!confirmsType(bound, cursor.sample()))
+    checkBoundType('seek', bound, cursor.neighborsOf(bound));
   cursor.seek(bound);
 }
 
