@@ -8,11 +8,18 @@ import { resolveIndexes } from './resolved-index.ts';
 const test = suite('field paths');
 const INVALID = { code: 'ERR_INVALID_ARGUMENT' };
 
-test('a path reads own properties, and stops at a missing one', () => {
+test('a path reads properties and getters, and stops at a missing one', () => {
   const value = { a: { b: 1, none: null }, 'a.b': 2, list: ['x'], text: 'abc', set: new Set([1]) };
-  const found = { 'a.b': 1, '"a.b"': 2, 'a.none': null, 'list.0': 'x', 'text.length': 3 };
+  const found = {
+    'a.b': 1,
+    '"a.b"': 2,
+    'a.none': null,
+    'list.0': 'x',
+    'text.length': 3,
+    'set.size': 1,
+  };
   for (const [path, expected] of Object.entries(found)) equal(readerOf(path)(value), expected);
-  for (const path of ['b.c', 'a.none.c', 'a.b.c', 'constructor', '__proto__', 'set.size'])
+  for (const path of ['b.c', 'a.none.c', 'a.b.c', 'constructor', '__proto__', 'set.has'])
     equal(readerOf(path)(value), undefined, path);
   deepEqual(readerOf(['a.b', 'b'])(value), [1, undefined]);
   deepEqual(readerOf(['a'])(null), [undefined]);
@@ -23,13 +30,12 @@ test('a path that names a field of the elements of an array is reported with a r
   const path = 'order.items.the sku.code';
   for (const value of [{ order: { items } }, { order: { items: new Set(items) } }]) {
     const texts: string[] = [];
-    const compound = readerOf(['order.x', path], (text) => texts.push(text));
-    for (let i = 0; i < 2; i++) deepEqual(compound(value), [undefined, undefined]);
-    equal(texts.length, 1);
-    throws(
-      () => readerOf(path)(value),
-      (thrown) => thrown === texts[0],
-    );
+    for (const paths of [path, ['order.x', path]])
+      throws(
+        () => readerOf(paths)(value),
+        (thrown) => texts.push(thrown as string) > 0,
+      );
+    equal(texts[0], texts[1]);
     const { each } = runInThisContext(`(${texts[0].split('such as ')[1]})`);
     deepEqual([each(value), each({})], [[undefined, undefined, undefined, 7, 8], []]);
   }

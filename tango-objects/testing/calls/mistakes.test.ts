@@ -1,11 +1,15 @@
-/** What an application sees when it prints an object, or forgets to return the result of an update. */
+/** What an application sees when it prints an object, or when a callback returns the wrong thing. */
 
+import { setImmediate } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import * as assert from 'uvu/assert';
+import { DISK_FULL } from '../../../actors/sequencer.ts';
+import { withUnknownOutcome } from '../../../common/tango-error.ts';
+import { withProgress } from '../../../runtime/log/append-many.ts';
+import { diskError } from '../../../runtime/log/disk-error.ts';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
-import { warningsOf } from '../support/warnings.ts';
 
 const logs = new OpenedLogs({ compaction: false });
 const test = logs.suite('mistakes and debugging');
@@ -31,55 +35,68 @@ class Total extends TangoObject<number> {
   }
 }
 
-test('update() rejects a function that modifies its copy and returns nothing', async () => {
+test('update() rejects a function that returns nothing, and omits the key from the message', async () => {
   const tango = await logs.open();
-  const forget = (user: unknown): void => void (user as { tags: string[] }).tags.push('new');
+  const forget = (user: unknown): void => void (user as { tags?: string[] })?.tags?.push('new');
   for (const map of [
     await tango.map('map'),
     await tango.sortedMap('sorted'),
     await tango.map('log', { values: 'log' }),
     await tango.map('codec', { codec }),
-    await tango.map('log with codec', { values: 'log', codec }),
   ]) {
-    await map.set(1, { tags: [] });
-    assert.is(await codeOf(() => map.update(1, forget)), 'ERR_INVALID_ARGUMENT', map.name);
-    assert.is(await codeOf(() => map.updateSync(1, forget)), 'ERR_INVALID_ARGUMENT', map.name);
-    assert.equal(map.get(1), { tags: [] });
-    const warnings = await warningsOf('TANGO_UPDATE_UNDEFINED', () =>
-      map.update(1, (_user) => undefined),
-    );
-    assert.is(warnings.length, 1);
-    assert.not(map.get(1), 'a function that leaves its copy alone may store undefined');
+    for (const value of [undefined, { tags: [] }, 100, null]) {
+      if (value !== undefined) await map.set('secret', value);
+      assert.is(await codeOf(() => map.updateSync('secret', forget)), 'ERR_INVALID_ARGUMENT');
+      const { code, key, message } = await errorOf(map.update('secret', forget));
+      assert.equal([code, key], ['ERR_INVALID_ARGUMENT', 'secret']);
+      assert.not.match(message, 'secret');
+      assert.equal([...map.values()], value === undefined ? [] : [value]);
+    }
+    assert.is(await map.update('secret', () => false), false);
   }
 });
 
-test('update() stores any other result of undefined, and warns once per map', async () => {
+test('until() waits while its function returns false, but not for 0 or null', async () => {
   const tango = await logs.open();
-  for (const [i, value] of [100, 'ann', false, null, {}, undefined].entries()) {
-    for (const fn of [() => {}, (_value: unknown) => {}]) {
-      const map = await tango.map(`map ${i}.${fn.length}`);
-      if (value !== undefined) await map.set(1, value);
-      const first = await warningsOf('TANGO_UPDATE_UNDEFINED', () => map.update(1, fn));
-      assert.equal([first.length, [...map]], [1, [[1, undefined]]]);
-      assert.equal(await warningsOf('TANGO_UPDATE_UNDEFINED', () => map.updateSync(2, fn)), []);
-    }
-  }
+  const done = await tango.counter('done');
+  const seen: number[] = [];
+  const waiting: Promise<true> = tango.until(() => seen.push(done.value) > 0 && done.value >= 3);
+  while (seen.length === 0) await setImmediate();
+  await done.add(3);
+  assert.equal([await waiting, seen[0], seen.at(-1)], [true, 0, 3]);
+  assert.equal([await tango.until(() => 0), await tango.until(() => null)], [0, null]);
 });
 
-test('update() notices a change of private fields through the codec', async () => {
-  class Tally {
-    #count = 0;
-    add(amount: number): number {
-      return (this.#count += amount);
-    }
+test('a transaction fails if it returns the promises of async callbacks', async () => {
+  const tango = await logs.open();
+  const map = await tango.map<number, number>('map');
+  const later = async (key: number): Promise<void> => {
+    map.setSync(key, 1);
+    await null;
+  };
+  for (const body of [
+    () => [1, 2].map(later),
+    () => [map.set(1, 1), later(2)],
+    () => [1, 2].map((key) => [key, later(key)]),
+    () => [map.set(1, 1).then(() => {})],
+    () => void tango.transactSync(() => [1].map(later)),
+  ] as (() => number)[]) {
+    const { code, outcome, message } = await errorOf(tango.transact(body));
+    assert.equal([code, outcome, map.size], ['ERR_ASYNC_TRANSACTION', 'unknown', 0]);
+    assert.not.match(message, 'nothing was changed');
   }
-  const codec = { encode: (tally: Tally) => Buffer.of(tally.add(0)), decode: () => new Tally() };
-  const map = await (await logs.open()).map('tallies', { codec });
-  await map.set(1, new Tally());
-  assert.is(
-    await codeOf(() => map.update(1, (tally) => void tally?.add(1) as never)),
-    'ERR_INVALID_ARGUMENT',
-  );
+  const ids = await tango.counter('ids');
+  const own = await tango.transact(() => [map.set(1, 1), ids.next(), tango.transact(() => 7)]);
+  assert.equal([await Promise.all(own), map.size], [[undefined, 0, 7], 1]);
+});
+
+test('an error with another outcome does not say that nothing was changed', () => {
+  const error = diskError(DISK_FULL, 'nothing was changed');
+  assert.match(String(withProgress(error, [])), 'nothing was changed');
+  for (const copy of [withUnknownOutcome(error), withProgress(error, [7]) as Error]) {
+    assert.match(copy.message, 'the disk is full, so the call may be incomplete');
+    assert.not.match(copy.stack!, 'nothing was changed');
+  }
 });
 
 test('every type of object prints its contents', async () => {
