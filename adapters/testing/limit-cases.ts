@@ -52,7 +52,8 @@ export const limitCases: Cases = {
     for (const hits of [store(map), store(map, { prefix: 'p:' })]) {
       await hits.increment('a');
       for (const method of ['increment', 'decrement', 'resetKey', 'resetAll'] as const) {
-        const call = (): void => void hits[method]('a').catch(() => {});
+        const call = (): void =>
+          void (method === 'resetAll' ? hits.resetAll() : hits[method]('a')).catch(() => {});
         await assert.rejects(tango.transact(call, { readOnly: true }), /read-only/, method);
       }
       const invalidKey = { code: 'ERR_INVALID_ARGUMENT' };

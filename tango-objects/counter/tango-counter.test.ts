@@ -55,6 +55,19 @@ counters('shows an increase within its transaction and to later reads', async ()
   assert.is(same.value, 3);
 });
 
+counters('increase() rejects an overflow that pending or concurrent changes cause', async () => {
+  const { tango, counter, same } = await twoCounters();
+  const twice = () => [counter.increaseSync(MOST), counter.increaseSync(1)];
+  assert.is(await codeOf(tango.transact(twice)), 'ERR_INVALID_ARGUMENT');
+  void counter.increase(MOST - 1);
+  assert.is(await codeOf(counter.increase(2)), 'ERR_INVALID_ARGUMENT');
+  const raced = tango.transact(() => {
+    counter.increaseSync(1);
+    same.increaseSync(1);
+  });
+  assert.equal([await codeOf(raced), counter.value], ['ERR_INVALID_ARGUMENT', MOST]);
+});
+
 counters('rejects a sum beyond the safe integers, and never returns a number twice', async () => {
   const { tango, counter, same } = await twoCounters();
   assert.is(await counter.add(MOST - 1), MOST - 1);
@@ -67,12 +80,13 @@ counters('rejects a sum beyond the safe integers, and never returns a number twi
     () => same.addSync(MOST),
     () => tango.transact(() => void counter.next()),
     () => tango.transactSync(() => counter.addSync(2)),
+    () => counter.increase(1),
+    () => same.increaseSync(1),
+    () => tango.transact(() => void counter.increase(1)),
   ]) {
     assert.is(await codeOf(invalidCall), 'ERR_INVALID_ARGUMENT', String(invalidCall));
     assert.equal([counter.value, same.value], [MOST, MOST]);
   }
-  await counter.increase(1);
-  assert.equal([counter.value, same.value], [MOST, MOST], 'the overflow is ignored');
   const late = await (await logs.attach(tango)).counter('counter');
   assert.is(await late.add(-MOST), 0);
   assert.is(await counter.add(-MOST), -MOST);

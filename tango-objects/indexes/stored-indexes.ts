@@ -2,10 +2,10 @@
 import { crc32 } from 'node:zlib';
 import type { EntryTable } from '../tables/entry-table.ts';
 import { type Attachment, attachmentsOf, type Label } from '../tables/table-attachments.ts';
-import type { Paths } from './field-paths.ts';
+import { namesOf, type Paths } from './field-paths.ts';
 import type { IndexDefinition, IndexOptions } from './index-definition.ts';
 import { isEach } from './index-values.ts';
-import { fieldIndex, fieldsOf } from './resolved-index.ts';
+import { type Fields, fieldIndex, fieldsOf } from './resolved-index.ts';
 import { ROWS_LAYOUT } from './table-index-rows.ts';
 
 /** The start of the version of a textsAttachment(). */
@@ -32,8 +32,9 @@ type VersionParts = [
   pathRules?: number,
 ];
 
-/** Identifies the rules by which paths are read. Rows that other rules have produced are rebuilt. */
+/** Marks the rows of a field index that hasRevisedRows() selects. Rows without the mark are rebuilt. */
 const PATH_RULES = 2;
+const BUILT_IN_GETTERS = ['size', 'length', 'byteLength', 'source', 'flags'];
 
 /** Returns the version of an index's attachment. textsAttachment() identifies the application's code. */
 export function attachmentVersion<K, V>(
@@ -41,8 +42,18 @@ export function attachmentVersion<K, V>(
   hasCodec: boolean,
 ): string {
   const fields = fieldsOf(index);
-  const rest = fields === undefined ? [hasCodec] : [!fields.isPortable, fields.paths, PATH_RULES];
-  return JSON.stringify([ROWS_LAYOUT, index.version, isEach(index), ...rest]);
+  const rest = fields === undefined ? [hasCodec] : [!fields.isPortable, fields.paths];
+  const mark = fields !== undefined && hasRevisedRows(fields) ? [PATH_RULES] : [];
+  return JSON.stringify([ROWS_LAYOUT, index.version, isEach(index), ...rest, ...mark]);
+}
+
+/** Whether the rows may depend on a getter, or on one of several paths that leads through an array. */
+function hasRevisedRows({ paths, isPortable }: Fields): boolean {
+  const all = [paths].flat().map((path) => namesOf('path', path));
+  if (!isPortable || all.flat().some((name) => BUILT_IN_GETTERS.includes(name))) return true;
+  return (
+    Array.isArray(paths) && all.some((names) => names.slice(1).some((name) => /\D/.test(name)))
+  );
 }
 
 /** Returns the definition of a stored index that any thread can compute, or undefined. */

@@ -138,16 +138,24 @@ export function hasBounds({ gte, gt, lte, lt, after, isEquality }: Query): boole
   return after !== undefined || (!isEquality && (gte ?? gt ?? lte ?? lt) !== undefined);
 }
 
-/** Implements `seek()` of the iterator over a query. */
-export function seekTo(
-  cursor: QueryCursor<unknown, unknown>,
+/**
+ * Implements `seek()` of the iterator over a query.
+ * @param allRows Returns a cursor on the whole index as it is now.
+ */
+export function seekTo<K>(
+  cursor: QueryCursor<K, unknown>,
   { index }: Query,
   args: unknown[],
+  allRows: (query: Query) => QueryCursor<K, unknown>,
 ): void {
   checkSurplus('iterator.seek', ['key'], args);
   const bound = normalizeBound('seek', args[0], index);
-  if (!confirmsType(bound, cursor.sample()))
-    checkBoundType('seek', bound, cursor.neighborsOf(bound));
+  if (!confirmsType(bound, cursor.sample())) {
+    const neighbors = cursor.neighborsOf(bound);
+    // The cursor of a large map's index may lack the recent rows outside its range.
+    if (index !== undefined) neighbors.push(...allRows({ index }).neighborsOf(bound));
+    checkBoundType('seek', bound, neighbors);
+  }
   cursor.seek(bound);
 }
 

@@ -63,7 +63,8 @@ async function measureMap(one: Case): Promise<void> {
     const readMs = performance.now() - startMs;
     report.add(latencySpread('first read of a backlog', [readMs], labels), workOf(1));
     await measurePhase(one, 'sweep', 'entries/s', async () => {
-      while (map.size > 0) await setTimeout(POLL_MS);
+      // Unlike `size`, this counts the entries that the sweep has yet to delete.
+      while (TangoMap.storedCountOf(map) > 0) await setTimeout(POLL_MS);
       return labels.entries;
     });
   });

@@ -39,7 +39,7 @@ export const BUILT_IN_TYPE_NAMES: readonly string[] = [
   'sorted-map',
 ];
 
-/** Returns the version of a class, or undefined if it has none. Throws ERR_INVALID_ARGUMENT if it is invalid. */
+/** Returns the version of a class, or undefined if it has none. Throws if the version is invalid. */
 export function versionOfClass(type: object): number | undefined {
   const { version, typeName = '', name } = type as Partial<VersionedClass>;
   if (version === undefined) return undefined;

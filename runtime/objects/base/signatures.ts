@@ -113,7 +113,7 @@ function checked(method: Method, signature: Signature): Method {
   });
 }
 
-/** Returns the arguments that the method is to receive. Throws ERR_INVALID_ARGUMENT if it would ignore one. */
+/** Returns the arguments that the method is to receive. Throws if it would ignore one. */
 function usedArguments(signature: Signature, args: unknown[]): unknown[] {
   const { name, parameters } = signature;
   if (isClear(signature) && args[0] === undefined) {

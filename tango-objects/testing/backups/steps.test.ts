@@ -8,7 +8,6 @@ import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtu
 import { open, type Tango } from '../../tango.ts';
 import { Peer } from '../processes/peer.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
-import { warningsOf } from '../support/warnings.ts';
 import {
   backupSuite,
   clock,
@@ -257,10 +256,8 @@ test('rejects bad options, a store, a vanished directory and a read-only log', a
   fs.rmSync(backup, { recursive: true });
   assert.is(await codeOf(tango.backup(backup, STEP)), 'ERR_INVALID_ARGUMENT');
   assert.match(String(await restored(backup)), /^ERR_NO_STORE/);
-  const warnings = await warningsOf('TANGO_ARGUMENT_IGNORED', () =>
-    tango.backup(backup, { keepMs: -1 }),
-  );
-  assert.match(warnings.join(), /keepMs/);
+  assert.is(await codeOf(tango.backup(backup, { keepMs: 1 })), 'ERR_INVALID_ARGUMENT');
+  await tango.backup(backup);
   const copy = await logs.openWithThreads({ directory: backup, readOnly: true });
   assert.is(await codeOf(copy.backup(temporaryDirectory(), STEP)), 'ERR_READ_ONLY');
 });

@@ -1,5 +1,5 @@
 /** Tests the public API with iterator helpers, `using`, `file:` URLs and JSON. `npm run types` checks it. */
-import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
+import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -53,7 +53,7 @@ test('a bound may be the start of a tuple', async () => {
   deepEqual(buckets.toArray(), ['b']);
   deepEqual([map.floor(['b'])?.[0][0], map.ceiling(['b'])?.[0][0]], ['a', 'b']);
   // @ts-expect-error: the first element is a string
-  map.count({ gt: [1] });
+  throws(() => map.count({ gt: [1] }), /expected=string/);
   // @ts-expect-error: a key must be whole
   map.get(['a']);
   await map.clear({ gt: [], lte: ['b', 'path'] });

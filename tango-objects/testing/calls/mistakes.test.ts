@@ -80,7 +80,7 @@ test('a transaction fails if it returns the promises of async callbacks', async 
     () => [1, 2].map((key) => [key, later(key)]),
     () => [map.set(1, 1).then(() => {})],
     () => void tango.transactSync(() => [1].map(later)),
-  ] as (() => number)[]) {
+  ] as unknown as (() => number)[]) {
     const { code, outcome, message } = await errorOf(tango.transact(body));
     assert.equal([code, outcome, map.size], ['ERR_ASYNC_TRANSACTION', 'unknown', 0]);
     assert.not.match(message, 'nothing was changed');

@@ -25,20 +25,25 @@ class IndexedMapModel extends MapModel {
 
   rows(index: Index): [unknown, Entry][] {
     return this.entries().flatMap(([key, value]) => {
-      const all = { key: [key], remainder: [Number(value) % 3], digit: digitsOf(value) }[index];
+      const all = { key: [String(key)], remainder: [Number(value) % 3], digit: digitsOf(value) }[
+        index
+      ];
       return Array.from(new Set(all), (at): [unknown, Entry] => [at, [key, value]]);
     });
   }
 }
 
 const range = fc
-  .tuple(fc.constantFrom('remainder', 'key', 'digit'), ranges(fc.constantFrom(0, 1, 5, 'a')))
+  .oneof(
+    fc.tuple(fc.constantFrom('remainder', 'digit'), ranges(fc.constantFrom(0, 1, 5))),
+    fc.tuple(fc.constant('key'), ranges(fc.constantFrom('1', 'a', 'c'))),
+  )
   .map(([index, some]) => ({ index, ...some }));
 
 const options: MapOptions = {
   indexes: {
     remainder: (value) => Number(value) % 3,
-    key: (_value, key) => key,
+    key: (_value, key) => String(key),
     digit: { each: digitsOf },
   },
   codec: {
@@ -59,7 +64,7 @@ export const indexedMapContract: ObjectContract<TangoMap, IndexedMapModel> = {
     call('count', range),
     call('find', fc.constant('digit'), fc.nat({ max: 9 })),
     call('find', fc.constant('remainder'), fc.nat({ max: 2 })),
-    call('find', fc.constant('key'), fc.constantFrom('a', 1)),
+    call('find', fc.constant('key'), fc.constantFrom('a', '1')),
   ),
   conflicts: [
     ...mapContract.conflicts,

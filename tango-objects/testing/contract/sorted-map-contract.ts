@@ -66,7 +66,8 @@ class SortedMapModel extends MapModel {
   }
 }
 
-const key = fc.constantFrom<Bound[]>('a', 'b', 'ba', '__proto__', 10, 9, -1);
+/** One type, so that every bound is valid in every state. */
+const key = fc.constantFrom<Bound[]>('a', 'b', 'ba', '__proto__', '10', '9', '');
 const range = ranges(key);
 
 export const sortedMapContract: ObjectContract<TangoSortedMap, SortedMapModel> = {

@@ -351,14 +351,14 @@ test('get() and list() report groups, and list() selects one group in each state
   assert.equal([page.length, page[0].data], [1, 'last']);
 });
 
-test('list() accepts any value as its offset', async () => {
+test('list() accepts an offset from the query of a URL, and rejects other values', async () => {
   const { jobs } = await setUp();
   for (const data of [0, 1, 2]) await jobs.add(data);
   const pageAt = (offset: unknown): unknown[] =>
     jobs.list('waiting', { offset: offset as number, limit: 1 }).map(({ data }) => data);
-  for (const offset of ['1', 1.9, 1n]) assert.equal(pageAt(offset), [1]);
-  for (const offset of [null, -1, Number.NaN, '', 'x', true, Symbol(), Object.create(null)])
-    assert.equal(pageAt(offset), [0]);
+  assert.equal([pageAt('1'), pageAt(null)], [[1], [0]]);
+  for (const offset of [1.9, -1, Number.NaN, '', 'x', true, Symbol(), Object.create(null)])
+    assert.throws(() => pageAt(offset), /offset must be an integer/);
 });
 
 test.run();

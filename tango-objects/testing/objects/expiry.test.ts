@@ -66,6 +66,8 @@ class ExposedMap extends TangoMap {
   }
 }
 
+const storedSize = TangoMap.storedCountOf;
+
 inEachMap(
   'every read deletes expired entries, and setting the clock back revives none',
   ({ map, same }) => {
@@ -87,22 +89,35 @@ inEachMap(
       now += 99;
       assert.ok(read(), String(read));
       now += 1;
-      assert.equal([map.size, map.count({ index: 'value' })], [1, 1]);
+      assert.equal([storedSize(map), map.size, map.count({ index: 'value' })], [1, 0, 0]);
       assert.not.ok(read(), String(read));
       now -= 100;
-      assert.equal([map.size, same.has(key)], [0, false], String(read));
+      assert.equal([storedSize(map), same.has(key)], [0, false], String(read));
     }
   },
 );
+
+inEachMap('counts leave out the entries that are due', async ({ tango, map }) => {
+  for (let key = 0; key < 300; key++) map.setSync(key, key % 10, key % 3 === 0 ? {} : TTL);
+  const counts = () => [
+    map.size,
+    map.count({ index: 'value' }),
+    map.count({ index: 'value', equals: 3 }),
+    map.count({ index: 'value', gte: 5, reverse: true, offset: 45, limit: 10 }),
+  ];
+  assert.equal(counts(), [300, 300, 30, 10]);
+  now += 100;
+  assert.equal(tango.transactSync(counts, { readOnly: true }), [100, 100, 10, 5]);
+  assert.equal([counts(), storedSize(map)], [[100, 100, 10, 5], 300]);
+  assert.equal(tango.transactSync(counts), [100, 100, 10, 5]);
+  assert.ok(storedSize(map) < 300, 'a transaction that has left entries out logs an expiry');
+});
 
 inEachMap('set replaces or removes the deadline, and update keeps it', async ({ map }) => {
   const count = () => map.update('a', (n = 0) => Number(n) + 1, TTL);
   assert.is(await count(), 1);
   now += 60;
-  assert.equal(
-    [await count(), await map.update('a', () => undefined), await count()],
-    [2, undefined, 1],
-  );
+  assert.equal([await count(), await map.update('a', () => null), await count()], [2, null, 1]);
   assert.is(map.expiresAt('a'), now + 40);
   now += 40;
   assert.equal([await count(), map.expiresAt('a')], [1, now + 100]);
@@ -140,7 +155,11 @@ inEachMap('a conditional change treats an expired key as absent', async ({ tango
     same.setSync('a', 1, TTL);
     const version = same.versionOf('a');
     now += 100;
-    assert.equal([await change(version), same.size], [isDone, Number(isDone)], String(change));
+    assert.equal(
+      [await change(version), storedSize(same)],
+      [isDone, Number(isDone)],
+      String(change),
+    );
     assert.is(same.get('a'), isDone ? 2 : undefined);
   }
 });
@@ -209,7 +228,7 @@ inEachMap('a read-only transaction hides expired entries and changes nothing', (
   map.setSync('a', 1, TTL);
   now += 100;
   const seen = tango.transactSync(() => [map.get('a'), [...map]], { readOnly: true });
-  assert.equal([seen, map.size], [[undefined, []], 1]);
+  assert.equal([seen, storedSize(map)], [[undefined, []], 1]);
 });
 
 inEachMap(
@@ -221,7 +240,7 @@ inEachMap(
       tango.transactSync(() => map.get(0), { readOnly: true });
       assert.throws(() => map.updateSync(1, () => JSON.parse('')), /JSON/);
     });
-    assert.is(map.size, 0);
+    assert.is(storedSize(map), 0);
   },
 );
 
@@ -235,7 +254,7 @@ inEachMap(
     await map.setIfVersion('c', 3, undefined, TTL);
     const position = await tango.sync();
     now += 100;
-    assert.equal([...map, ...same, map.size], [0]);
+    assert.equal([...map, ...same, storedSize(map)], [0]);
     assert.equal(await changesOf(tango, kind), [
       { set: 'a', value: 1, expiresAt },
       { set: 'b', value: 2, ifAbsent: true, expiresAt },
@@ -277,7 +296,7 @@ expiry('an idle thread sweeps, in slices, the entries that an exited thread set'
   const tail = tango.log.tailSync();
   now += 100;
   await until('three slices of each map are in the log', () => tango.log.tailSync() >= tail + 9);
-  for (const map of maps) assert.equal([map.size, map.get(7)], [1, 7]);
+  for (const map of maps) assert.equal([storedSize(map), map.get(7)], [1, 7]);
 });
 
 expiry(
@@ -289,9 +308,9 @@ expiry(
     fill(tango, map, 600);
     now += 100;
     const swept = [map, same, map, same, same, map].map((one) => {
-      const before = one.size;
+      const before = storedSize(one);
       void one.sweep();
-      return one.size < before;
+      return storedSize(one) < before;
     });
     assert.equal(swept, [true, false, true, false, true, false]);
   },
@@ -309,7 +328,7 @@ expiry('an expiry does not hide a lost session from the application', async () =
       views.endSession(thread, views.beats(thread));
   }
   now += 100;
-  assert.equal([map.get('a'), map.size], [undefined, 0]);
+  assert.equal([map.get('a'), storedSize(map)], [undefined, 0]);
   assert.is(await codeOf(() => map.setSync('b', 1)), 'ERR_SESSION_EXPIRED');
 });
 
@@ -318,12 +337,12 @@ expiry(
   async () => {
     const map = await (await logs.open()).sortedMap<number, number>('m');
     const cases: [() => unknown, unknown][] = [
-      [() => [map.rank(4), map.count({ lt: 4 })], [4, 4]],
+      [() => [map.rank(4), map.rank(5), map.count({ lt: 4 }), map.size], [undefined, 2, 2, 4]],
       [
         () => [map.first(), map.last(), map.floor(4), map.ceiling(6)].map((one) => one?.[0]),
         [1, 7, 3, 7],
       ],
-      [() => [...map.range({ offset: 2, limit: 1 }), map.size], [[5, 5], 6]],
+      [() => [...map.range({ offset: 2, limit: 1 }), storedSize(map)], [[5, 5], 6]],
       [
         () => [map.clearSync({ reverse: true, offset: 1, limit: 2 }), ...map.keys()],
         [undefined, 1, 7],
@@ -365,7 +384,7 @@ inLongRun(expiry)(
       Promise.all(Array.from({ length: 100 }, () => map.set(`192.168.100.${keys++}`, 1, TTL)));
     while ((await codeOf(add)) !== 'ERR_LOG_FULL');
     now += 100;
-    await until('all are swept', () => map.size === 0);
+    await until('all are swept', () => storedSize(map) === 0);
     await add();
   },
 );
@@ -384,8 +403,8 @@ inLongRun(expiry)(
       assert.ok(expiring - plain < 16 * COUNT, `${kind}: ${(expiring - plain) / COUNT} bytes more`);
       now += 100;
       assert.equal([...map, map.get(COUNT - 1)], [undefined]);
-      assert.ok(map.size > COUNT - 2000, 'a read leaves the backlog to the sweep');
-      await until('the backlog is swept', () => map.size === 0);
+      assert.ok(storedSize(map) > COUNT - 2000, 'a read leaves the backlog to the sweep');
+      await until('the backlog is swept', () => storedSize(map) === 0);
     }
   },
 );
@@ -394,7 +413,7 @@ expiry('the sweep uses smaller slices if a full slice exceeds the transaction li
   const map = await (await logs.open({ entryBytesMax: 128 })).map('small');
   for (let key = 0; key < 200; key++) map.setSync(`session ${key}`, key, TTL);
   now += 100;
-  await until('all are swept', () => map.size === 0);
+  await until('all are swept', () => storedSize(map) === 0);
 });
 
 expiry.run();

@@ -253,37 +253,20 @@ inLongRun(test)('a subclass of a map learns the version of slices and of tables'
   assert.is(await codeOf(() => large.size), OLD);
 });
 
-test('ignores a static member that is not a version, and warns once about a number', async () => {
+test('rejects a static member that is not a version, and creates no object', async () => {
   const tango = await logs.open();
   const withVersion = (value: unknown) =>
     class extends Tally {
       static readonly version = value;
     };
-  const numbers = [-1, 1.5, Number.NaN, 2 ** 32];
-  const warned: number[] = [];
-  const onWarning = ({ code, message }: Error & { code?: string }): void => {
-    if (code === 'TANGO_VERSION_IGNORED') warned.push(Number(/version=(.*);/.exec(message)?.[1]));
-  };
-  process.on('warning', onWarning);
-  for (const version of numbers) {
-    const type = withVersion(version);
-    await (await tango.object(type, `first ${version}`)).add(1);
-    await tango.object(type, `second ${version}`);
-  }
   class Plain extends TangoMap<number, string> {
     static readonly version = 3;
   }
-  await tango.object(withVersion('1.2.0'), 't');
-  await tango.object(Plain, 'map');
-  await compact(tango);
-  await new Promise(setImmediate);
-  process.off('warning', onWarning);
-  assert.equal(warned.map(String), numbers.map(String));
-  const other = await logs.attach(tango);
-  for (const version of numbers)
-    assert.equal((await other.object(Tally, `first ${version}`)).read(), { sum: 1 });
-  assert.equal((await other.object(Tally, 't')).read(), { sum: 0 });
-  assert.is((await other.map('map')).size, 0);
+  for (const version of [-1, 1.5, Number.NaN, 2 ** 32, '2', 2n, null, () => 2])
+    assert.is(await codeOf(tango.object(withVersion(version), 't')), 'ERR_INVALID_ARGUMENT');
+  assert.match(await tango.object(Plain, 'map').then(String, String), 'its own static typeName');
+  assert.equal(await tango.objects(), []);
+  await tango.object(withVersion(undefined), 't');
   for (const { type } of BUILT_IN_TYPES) assert.ok(BUILT_IN_TYPE_NAMES.includes(type.typeName));
 });
 
