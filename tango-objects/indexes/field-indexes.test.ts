@@ -1,4 +1,5 @@
 /** Compares field indexes with the equivalent functions, while other threads write the checkpoints. */
+
 import { deepEqual, equal, ok, throws } from 'node:assert/strict';
 import { suite } from 'uvu';
 import { Random } from '../../actors/simulation/random.ts';
@@ -9,8 +10,8 @@ import type { TangoMap } from '../map/tango-map.ts';
 import { attach, type Tango } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
 import { readsOf } from '../testing/support/field-indexes.ts';
+import { orCode, withoutWriteChecks } from '../testing/support/index-queries.ts';
 import { withStore } from '../testing/support/stored-index.ts';
-import { warningsOf } from '../testing/support/warnings.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 
@@ -40,15 +41,19 @@ const FUNCTIONS: Indexes = {
 const SORTABLE = [null, false, 0, -0, 2, Number.NaN, 7n, '', 'xy', new Date(5), [2, 'xy'], [0]];
 const VALUES = [...SORTABLE, undefined, { b: 2 }];
 
-function randomItem(random: Random): Item {
-  const any = (): unknown => random.pick(VALUES);
+/** One faulty item makes most queries fail, so such items are rare. */
+function randomItem(random: Random, keys: number): Item {
+  const isFaulty = random.chance(0.5 / keys);
+  const any = (): unknown => random.pick(isFaulty ? VALUES : [...SORTABLE, undefined]);
   if (random.chance(0.1)) return any() as Item;
   const tags = Array.from({ length: random.below(4) }, any);
+  // 'tags.length' would fail for a set of arrays, as a path that names a field of the elements.
+  const set = new Set(tags.filter((tag) => !Array.isArray(tag)));
   const fields = {
     a: random.chance(0.7) ? { b: any() } : any(),
     'a.b': random.chance(0.9) ? any() : Buffer.of(1),
     c: any(),
-    tags: random.pick([tags, tags, new Set(tags), any()]),
+    tags: random.pick([tags, tags, set, isFaulty ? any() : null]),
   };
   return Object.fromEntries(Object.entries(fields).filter(() => random.chance(0.8)));
 }
@@ -60,7 +65,7 @@ function change(map: Items, random: Random, keys: number): void {
     const key = random.below(keys);
     if (random.chance(0.15)) map.deleteSync(key);
     else if (random.chance(0.1)) map.touchSync(key, 1e9);
-    else map.setSync(key, randomItem(random));
+    else map.setSync(key, randomItem(random, keys));
   }
 }
 
@@ -69,10 +74,10 @@ function compare(fields: Items, functions: Items, random: Random): void {
     const value = index === 'compound' ? [2, random.pick(VALUES)] : random.pick(VALUES);
     const range = { index, gte: random.pick(SORTABLE), reverse: random.chance(0.5), offset: 1 };
     const query = (map: Items): unknown[] => [
-      [...map.keys({ index })],
-      map.find(index, value),
-      map.count(range),
-      [...map.range({ ...range, limit: 5 })],
+      orCode(() => [...map.keys({ index })]),
+      orCode(() => map.find(index, value)),
+      orCode(() => map.count(range)),
+      orCode(() => [...map.range({ ...range, limit: 5 })]),
     ];
     deepEqual(query(fields), query(functions));
   }
@@ -85,7 +90,8 @@ for (const [kind, keys, cacheBytes] of [
 ] as const) {
   test(`a ${kind} with ${keys} keys answers as with functions, SEED=${SEED}`, async () => {
     const [directory, random] = [temporaryDirectory(), new Random(SEED, kind + keys)];
-    const itemsOf = (tango: Tango, indexes?: Indexes) => tango[kind as 'map']('items', { indexes });
+    const itemsOf = (tango: Tango, indexes?: Indexes) =>
+      tango[kind as 'map']<number, Item>('items', { indexes }).then(withoutWriteChecks);
     const round = async (tango: Tango): Promise<void> => {
       await using second = await attach(tango.handle);
       await using third = await attach(tango.handle);
@@ -99,7 +105,7 @@ for (const [kind, keys, cacheBytes] of [
         await second.transact(() => change(functions, random, keys));
         const speculate = (): never => {
           change(fields, random, 8);
-          fields.count({ index: 'tag' });
+          orCode(() => fields.count({ index: 'tag' }));
           throw new Error('roll back');
         };
         throws(() => tango.transactSync(speculate), /roll back/);
@@ -108,10 +114,8 @@ for (const [kind, keys, cacheBytes] of [
       }
       equal((await tango.objects())[0].shared ?? false, keys > 10);
     };
-    await warningsOf('TANGO_ENTRY_NOT_INDEXED', async () => {
-      for (let i = amount('ROUNDS', { short: 3, long: 20 }); i > 0; i--)
-        await withStore(directory, round, { cacheBytes });
-    });
+    for (let i = amount('ROUNDS', { short: 3, long: 20 }); i > 0; i--)
+      await withStore(directory, round, { cacheBytes });
   });
 }
 

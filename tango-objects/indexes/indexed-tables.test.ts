@@ -16,6 +16,7 @@ import {
   type Item,
   randomItem,
   randomQuery,
+  withoutWriteChecks,
 } from '../testing/support/index-queries.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
 
@@ -107,8 +108,10 @@ async function run(kind: Kind, random: Random, hasCodec: boolean, place?: string
     indexes: ITEM_INDEXES,
     codec: hasCodec ? CODEC : undefined,
   };
-  const openMap = (tango: Tango): Promise<ItemMap> =>
-    kind === 'map' ? tango.map('items', options) : tango.sortedMap('items', options);
+  const openMap = async (tango: Tango): Promise<ItemMap> =>
+    withoutWriteChecks(
+      await (kind === 'map' ? tango.map('items', options) : tango.sortedMap('items', options)),
+    );
   const sides: Side[] = [];
   for (const tango of [await openLog(512, place), await openLog(64 * MIB)])
     sides.push({ tango, map: await openMap(tango), readers: [] });

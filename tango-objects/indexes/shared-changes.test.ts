@@ -1,18 +1,20 @@
 /** Tests that the threads of a process share the changes since a table (protocol.md#shared-changes). */
+
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
 import { OwnTables, TableRequest } from '../../actors/table-registry.ts';
 import { amount } from '../../shared-memory/testing/amounts.ts';
+import { errorOf } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import type { TangoMap } from '../map/tango-map.ts';
 import type { PackedRow } from '../tables/packed-rows.ts';
 import type { Tango } from '../tango.ts';
 import { atLocation, LogLocations } from '../testing/contract/places.ts';
+import { withoutWriteChecks } from '../testing/support/index-queries.ts';
 import { OpenedLogs, viewsOf } from '../testing/support/opened-logs.ts';
 import { fill, type Item, KEYS, keysOf, openIndexed } from '../testing/support/rest-index.ts';
 import { entriesOf } from '../testing/support/view-entries.ts';
-import { warningsOf } from '../testing/support/warnings.ts';
 
 process.env.TANGOLOG_TEST_TABLE_BYTES = '2000';
 
@@ -29,7 +31,10 @@ async function filled(place = 'in memory'): Promise<Tango> {
 }
 
 async function indexed(owner: Tango, version = 1, divisor?: number) {
-  return openIndexed(await logs.attach(owner), version, divisor);
+  const client = await openIndexed(await logs.attach(owner), version, divisor);
+  // Count only the calls that maintain the index.
+  withoutWriteChecks(client.map);
+  return client;
 }
 
 function rowOf(map: TangoMap<number, Item>, entry: number): PackedRow {
@@ -167,8 +172,8 @@ test('the error of an index function is not shared', async () => {
   // The function throws, because it mixes a bigint and a number.
   await clients[0].map.set(7, { n: 7n as never });
   for (const { map } of clients) {
-    const query = (): void => assert.equal(keysOf(map, 'rest', 7), [107, 207, 307]);
-    assert.is((await warningsOf('TANGO_ENTRY_NOT_INDEXED', query)).length, 1);
+    const { code, key, cause } = await errorOf(() => keysOf(map, 'rest', 7));
+    assert.equal([code, key, cause instanceof TypeError], ['ERR_NOT_INDEXED', 7, true]);
   }
 });
 

@@ -16,6 +16,7 @@ import {
   type Item,
   randomItem,
   randomQuery,
+  withoutWriteChecks,
 } from '../testing/support/index-queries.ts';
 import { viewsOf } from '../testing/support/opened-logs.ts';
 import { filled, indexed, isBuilt, KEYS, withStore } from '../testing/support/stored-index.ts';
@@ -216,6 +217,7 @@ for (const kind of ['map', 'sortedMap'] as const) {
       const map = await tango[kind as 'map']<number, Item>('items', {
         indexes: Object.fromEntries(stored),
       });
+      withoutWriteChecks(map);
       const built = await other[kind as 'map']<number, Item>('items', { indexes: ITEM_INDEXES });
       const change = (key: number): unknown =>
         random.chance(0.2) ? map.deleteSync(key) : map.setSync(key, randomItem(random, 0.1));

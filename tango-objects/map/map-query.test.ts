@@ -233,7 +233,7 @@ test('equals selects what find() does in each kind of map, and nothing for undef
   }
 });
 
-test('pages skip the entries that are due, and count() includes them', async () => {
+test('pages and count() skip the entries that are due', async () => {
   const tango = await logs.open();
   const map = await ticketsOf(tango);
   for (let n = 0; n < 6; n++)
@@ -244,7 +244,7 @@ test('pages skip the entries that are due, and count() includes them', async () 
     for (const [index, equals] of Object.entries({ status: 'open', pair: ['open', undefined] })) {
       const query = { index, equals, after: { value: equals, key: 0 }, offset: 1 };
       const read = () => [map.count(query), ...map.keys(query)];
-      deepEqual(tango.transactSync(read, { readOnly: true }), [4, 4]);
+      deepEqual(tango.transactSync(read, { readOnly: true }), [1, 4]);
     }
   } finally {
     Date.now = now;

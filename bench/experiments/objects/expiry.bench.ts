@@ -4,7 +4,7 @@
  * so that everything is due at once, and measures deleting the entries and processing the jobs.
  */
 import { setTimeout } from 'node:timers/promises';
-import { open, type Tango } from '../../../index.ts';
+import { open, type Tango, TangoMap } from '../../../index.ts';
 import { MIB } from '../../harness/bench-log.ts';
 import { watchLog } from '../../harness/evidence.ts';
 import type { Experiment, Report } from '../../harness/experiment.ts';

@@ -11,6 +11,7 @@ import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { STATES_COMING, ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
+import { open } from '../../tango.ts';
 import { countCalls, idlePolls } from '../support/call-counts.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
@@ -184,11 +185,7 @@ for (const where of ['in memory', 'on disk']) {
       const options = { logBytes: Infinity, entryBytesMax: 2 ** 16 };
       const one = await (where === 'on disk'
         ? logs.openOnDisk('later', options)
-        : logs.openWithThreads({
-            ...options,
-            directory: undefined as never,
-            durability: undefined,
-          }));
+        : logs.add(await open({ ...options, link: 'direct' })));
       const map = await one.map('m');
       const checkpointsAfter = async (mebibytes: number): Promise<number> => {
         for (let i = 0; i < 256 * mebibytes; i++) map.setSync('x', new Uint8Array(4000));

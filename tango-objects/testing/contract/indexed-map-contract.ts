@@ -28,7 +28,7 @@ class IndexedMapModel extends MapModel {
       const all = { key: [String(key)], remainder: [Number(value) % 3], digit: digitsOf(value) }[
         index
       ];
-      return Array.from(new Set(all), (at): [unknown, Entry] => [at, [key, value]]);
+      return Array.from(new Set<unknown>(all), (at): [unknown, Entry] => [at, [key, value]]);
     });
   }
 }
@@ -43,7 +43,7 @@ const range = fc
 const options: MapOptions = {
   indexes: {
     remainder: (value) => Number(value) % 3,
-    key: (_value, key) => String(key),
+    key: (_value, key) => (typeof key === 'number' ? String(key) : key),
     digit: { each: digitsOf },
   },
   codec: {

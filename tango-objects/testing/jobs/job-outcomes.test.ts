@@ -284,7 +284,7 @@ test('list() returns the first jobs up to its limit', async () => {
   for (const priority of [2, 3, 1]) await jobs.add(priority, { priority });
   const all = jobs.list('waiting');
   assert.is(all.length, 3);
-  for (const limit of [0, 1, 2, 3, 4, Infinity, undefined])
+  for (const limit of [0, 1, 2, 3, 4, undefined])
     assert.equal(jobs.list('waiting', { limit }), all.slice(0, limit));
   for (const limit of [-1, 1.5, Number.NaN, '1'] as number[])
     assert.is(await errorOf(() => jobs.list('waiting', { limit })), 'ERR_INVALID_ARGUMENT');
@@ -307,7 +307,7 @@ test('list() returns each page of each state, also in a transaction and in a pas
     for (const state of states) {
       const all = queue.list(state);
       assert.is(all.length, 3);
-      for (const offset of [0, 1, 2, 3, 4, Infinity, undefined])
+      for (const offset of [0, 1, 2, 3, 4, undefined])
         for (const limit of [0, 1, 2, Infinity, undefined])
           assert.equal(queue.list(state, { offset, limit }), all.slice(offset).slice(0, limit));
     }

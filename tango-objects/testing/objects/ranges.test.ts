@@ -123,17 +123,18 @@ ranges('clearing a range is one change and updates the indexes', async () => {
 });
 
 ranges(
-  'a range of an index leaves out unordered values, and results of `each` that are no collections',
+  'a range of an index fails for an unordered value, and a write if `each` returns no collection',
   async () => {
     const indexes = { tag: { each: (tags: unknown) => tags as unknown[] } };
     const map = await (await logs.open()).map('m', { indexes });
     await Promise.all([map.set(1, new Set(['x', ['y'], undefined])), map.set(2, null)]);
-    for (const bad of [[{}], 'text', 5]) {
-      assert.equal(keysOf(map.range({ index: 'tag' })), [1, 1]);
-      await map.set(3, bad);
-      assert.is(map.count({ index: 'tag' }), 2);
-      await map.delete(3);
-    }
+    for (const bad of ['text', 5]) assert.is(await codeOf(map.set(3, bad)), 'ERR_INVALID_ARGUMENT');
+    assert.equal(keysOf(map.range({ index: 'tag' })), [1, 1]);
+    await map.set(3, [{}, { a: 1 }]);
+    await map.set(3, [{}]);
+    assert.is(await codeOf(() => map.count({ index: 'tag' })), 'ERR_NOT_INDEXED');
+    await map.set(3, ['z']);
+    assert.is(map.count({ index: 'tag' }), 3);
   },
 );
 

@@ -28,7 +28,7 @@ test('rejects invalid options without creating the directory', async () => {
   const cases: [unknown, RegExp][] = [
     [{ processes: 'yes' }, /^ERR_INVALID_ARGUMENT: .*processes/],
     [{ processes: 4 }, /^ERR_INVALID_ARGUMENT: .*processes/],
-    [{ directory: undefined }, /^ERR_INVALID_ARGUMENT: .*`directory`/],
+    [{ directory: undefined }, /^ERR_INVALID_ARGUMENT: .*directory=undefined/],
     [{ logBytes: 1 }, /^ERR_INVALID_ARGUMENT: .*logBytes/],
     [{ sequencer: false }, /^ERR_UNSUPPORTED: /],
     [{ signal: AbortSignal.abort() }, /^ERR_ABORTED: /],
