@@ -6,7 +6,7 @@ import {
   AbstractLevel,
   type AbstractOpenOptions,
 } from 'abstract-level';
-import { checkClears, checkOpenOptions } from './level-options.ts';
+import { checkLevelCalls, checkOpenOptions } from './level-options.ts';
 import {
   boundsOf,
   HAS_SNAPSHOTS,
@@ -83,7 +83,7 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
     super({ ...MANIFEST, ...capabilities }, options);
     this.#map = map;
     this.#stale = stale;
-    checkClears(this);
+    checkLevelCalls(this);
   }
 
   protected async _open(options: AbstractOpenOptions): Promise<void> {

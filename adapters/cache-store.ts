@@ -17,6 +17,7 @@ import {
   checkSurplus,
   clockMs,
   type GivenSortedMap,
+  invalid,
   ttlOf,
 } from './maps.ts';
 import { checkOptions, type StoreOptions } from './options.ts';
@@ -162,6 +163,8 @@ export class TangoCacheStore extends EventEmitter {
    * @throws `ERR_UNSUPPORTED` if cache-manager uses the store without a Keyv.
    */
   async set(key: string, value: unknown, expiry?: number): Promise<boolean> {
+    if (typeof (expiry ?? 0) !== 'number')
+      throw invalid('expiry', expiry, 'a number; set the ttl through the Keyv');
     if (this.#olderKeyvs > 0) return this.#put(key, value, expiry || undefined);
     if (this.#isInCacheManager || (this.#needsKeyv && this.#keyvs() === 0))
       throw outsideKeyvError();
@@ -183,6 +186,7 @@ export class TangoCacheStore extends EventEmitter {
 
   /** Deletes a key. Resolves to true if it was present. */
   async delete(key: string): Promise<boolean> {
+    checkSurplus('cacheStore.delete', ['key'], arguments);
     const { map, log } = this.#access;
     const mapKeys = this.#keysOf(key);
     return this.#access.track(

@@ -1,7 +1,7 @@
 /** `tangolog/express-rate-limit`: rate limits that are enforced across all threads. */
 import type { ClientRateLimitInfo, Store } from 'express-rate-limit';
 import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
-import { checkSurplus, type GivenMap, newDate } from './maps.ts';
+import { checkCalls, type GivenMap, newDate } from './maps.ts';
 import { type PrefixedStoreOptions as LimitStoreOptions, optionsIn } from './options.ts';
 import { checkVersion } from './supported-versions.ts';
 
@@ -74,16 +74,17 @@ class TangoRateLimitStore implements Store {
 
   /** Deletes all counts with this store's prefix. With a prefix, the deletion is not atomic. */
   resetAll(): Promise<void> {
-    return this.#counts.toPromise(() => {
-      checkSurplus('rateLimitStore.resetAll', [], arguments);
-      return this.#counts.clear();
-    });
+    return this.#counts.clear();
   }
 
   #change<T extends Hits | undefined>(key: string, step: Step<T>): Promise<T> {
     return this.#counts.toPromise(() => this.#counts.change(clientKeyOf(key), step));
   }
 }
+
+checkCalls(TangoRateLimitStore.prototype, 'rateLimitStore', {
+  async: 'get(key) increment(key) decrement(key) resetKey(key) resetAll()',
+});
 
 function infoOf({ count, endsAt }: Hits): ClientRateLimitInfo {
   return { totalHits: count, resetTime: newDate(endsAt) };

@@ -3,7 +3,7 @@
 import { type SessionData, Store } from 'express-session';
 import type { Callback } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
-import { checkSurplus } from './maps.ts';
+import { checkCalls, checkSurplus } from './maps.ts';
 import type { SessionStoreOptions } from './options.ts';
 import { checkVersion } from './supported-versions.ts';
 import { WebSessions } from './web-sessions.ts';
@@ -77,5 +77,10 @@ class TangoSessionStore extends Store {
     this.#sessions.respond(callback, () => this.#sessions.clear());
   }
 }
+
+checkCalls(TangoSessionStore.prototype, 'sessionStore', {
+  sync: `get(id, callback) set(id, session, callback?) touch(id, session, callback?)
+    destroy(id, callback?) all(callback) length(callback)`,
+});
 
 export type { SessionStoreOptions, TangoSessionStore };

@@ -13,7 +13,8 @@ export type AdapterLog = ReturnType<typeof TangoMap.adapterLogOf>;
 
 /** Use these instead of the global `Date`, which a test may replace. See common/dates.ts. */
 export const { clockMs, newDate, RealDate } = TangoMap.adapterDates;
-export const { checkDefined, checkKeys, checkSurplus, isCallback } = TangoMap.adapterChecks;
+export const { checkCalls, checkDefined, checkKeys, checkSurplus, isCallback } =
+  TangoMap.adapterChecks;
 
 /** A century, which is effectively unlimited but still ends on a valid date. */
 const TTL_MS_MAX = 100 * 365 * 86_400_000;

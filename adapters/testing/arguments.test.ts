@@ -33,7 +33,7 @@ test('a store rejects a missing prefix, an unknown option and a surplus argument
   assert.throws(() => new TangoLevel(map, { errorIfExists: true }), INVALID);
 });
 
-test('a call that deletes everything rejects a key', async () => {
+test('the methods of a store reject a surplus argument', async () => {
   await using tango = await open();
   const map = await tango.sortedMap('map');
   await map.set(['', 'ann'], 1);
@@ -43,10 +43,17 @@ test('a call that deletes everything rejects a key', async () => {
     [cacheStore(map), 'clear'],
   ] as const)
     await assert.rejects(async () => Reflect.get(store, method).call(store, 'ann'), INVALID);
+  for (const [store, method, ...args] of [
+    [limitStore(map), 'increment', 'ann', 5],
+    [sessionStore(map), 'all', () => {}, 'prefix'],
+    [keyvStore(map), 'delete', 'ann', 'bob'],
+    [keyvStore(map), 'set', 'bob', 1, { ttlMs: 5 }],
+  ] as const)
+    await assert.rejects(async () => Reflect.get(store, method).apply(store, args), INVALID);
   assert.equal(map.size, 1);
 });
 
-test('clear() of a database or sublevel rejects what it would take for no restriction', async () => {
+test('a database or sublevel rejects what it would take for no restriction', async () => {
   await using tango = await open();
   const map = await tango.sortedMap('map');
   const database = new TangoLevel(map);
@@ -72,7 +79,19 @@ test('clear() of a database or sublevel rejects what it would take for no restri
     ])
       await assert.rejects(level.clear(options as never), INVALID);
   }
-  assert.equal(map.size, 2);
+  for (const level of [database, nested] as (typeof database)[]) {
+    await assert.rejects(level.clear({ gte: 'x', lessThan: 'y' } as never), INVALID);
+    await assert.rejects(level.del('x', 'y' as never), INVALID);
+    for (const options of [
+      'x*',
+      { prefix: 'x' },
+      { offset: 1 },
+      { gt: Number.NaN },
+      { limit: '1' },
+    ])
+      assert.throws(() => level.keys(options as never), INVALID);
+  }
+  assert.deepEqual(await nested.keys({ gt: missing }).all(), ['x', 'y']);
   await nested.clear({ lt: 'y', limit: 5 });
   assert.deepEqual(await nested.keys().all(), ['y']);
   await database.close();

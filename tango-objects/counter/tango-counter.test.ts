@@ -55,6 +55,14 @@ counters('shows an increase within its transaction and to later reads', async ()
   assert.is(same.value, 3);
 });
 
+counters('increase() rejects an overflow that a transaction in flight causes', async () => {
+  const tango = await logs.openWithThreads({ directory: logs.directory, processes: true });
+  const counter = await tango.counter('counter');
+  const calls = [1, 1, MOST - 3, 5].map((n) => tango.transact(() => counter.increaseSync(n)));
+  const ends = (await Promise.allSettled(calls)).map(({ status }) => status === 'fulfilled');
+  assert.equal([ends, counter.value], [[true, true, true, false], MOST - 1]);
+});
+
 counters('increase() rejects an overflow that pending or concurrent changes cause', async () => {
   const { tango, counter, same } = await twoCounters();
   const twice = () => [counter.increaseSync(MOST), counter.increaseSync(1)];

@@ -145,6 +145,14 @@ for (const kind of MAP_KINDS) {
   });
 }
 
+test('an index function cannot modify the key that is being set', async () => {
+  const indexes = { last: (_value: number, key: string[]) => key.pop() };
+  const map = await (await logs.open()).map<string[], number>('map', { indexes });
+  const key = ['a', 'b'];
+  assert.is(await codeOf(map.set(key, 1)), INVALID);
+  assert.equal([key, map.size], [['a', 'b'], 0]);
+});
+
 test('a faulty entry does not count once it is due', async () => {
   const tango = await logs.open();
   const map = await openMap(await logs.attach(tango), 'map', { indexes });

@@ -90,8 +90,9 @@ export async function upgrade<T extends Tango>(
     // The caller must get the very error that a step has thrown, so it is changed in place. Another call
     // may share the error, but 'unknown' is never wrong.
     if (hasBegun && error instanceof TangoError) {
-      Reflect.set(error, 'stack', withUnknownOutcome(error).stack);
-      Reflect.set(error, 'outcome', 'unknown');
+      const { stack, message, outcome } = withUnknownOutcome(error);
+      for (const [name, value] of Object.entries({ stack, message, outcome }))
+        Reflect.set(error, name, value);
     }
     throw error;
   } finally {

@@ -11,6 +11,7 @@ import {
   checkSignal,
   type Durability,
   invalid,
+  isPlain,
 } from '../records/log.ts';
 
 /** The options of {@link Tango.transact} and {@link Tango.transactSync}. See docs/guides/transactions.md. */
@@ -59,6 +60,8 @@ export interface CheckedTransact {
 
 /** The default of `retries` (docs/guides/transactions.md). */
 const RETRIES = 100;
+/** Enough for `rows.map((row) => ({ row, done: save(row) }))`. */
+const RESULT_DEPTH_MAX = 2;
 const KEYS = ['retries', 'readOnly', 'stale', 'signal', 'durability'];
 const NO_OPTIONS = {
   retries: RETRIES,
@@ -104,16 +107,17 @@ export function checkMayAttempt(
 }
 
 /**
- * Throws if `result` is a promise, or an array with the promise of an async function of the application. Code
- * that continues later has no snapshot, and its changes take effect on their own.
+ * Throws if `result` is a promise, or contains the promise of an async function of the application. Code that
+ * continues later has no snapshot, and its changes take effect on their own.
  */
 export function checkResult<T>(result: T): T {
-  if (!isThenable(result) && !(Array.isArray(result) && hasForeignPromise(result))) return result;
+  const promises = isThenable(result) ? [result] : foreignPromisesIn(result, RESULT_DEPTH_MAX);
+  if (promises === undefined) return result;
   const effect =
     'the transaction was rolled back, but changes that follow an await take effect outside it';
   const error = withUnknownOutcome(asyncBodyError(effect));
   // Warn if the rest of the function fails, since no caller sees that error.
-  for (const promise of [result as unknown].flat(2).filter(types.isPromise)) {
+  for (const promise of promises.filter(types.isPromise)) {
     promise.catch((cause) => {
       if (error.cause !== undefined) return;
       error.cause = cause;
@@ -126,10 +130,19 @@ export function checkResult<T>(result: T): T {
   throw error;
 }
 
-/** Also checks the elements of nested arrays, such as `[key, promise]`. */
-function hasForeignPromise(elements: readonly unknown[]): boolean {
-  const isForeign = (value: unknown): boolean => isThenable(value) && !isOwnPromise(value);
-  return elements.some((one) => (Array.isArray(one) ? one.some(isForeign) : isForeign(one)));
+/** Searches arrays and plain objects, and appends to `found`. Returns undefined if there are no promises. */
+function foreignPromisesIn(
+  container: unknown,
+  depth: number,
+  found?: unknown[],
+): unknown[] | undefined {
+  if (depth === 0 || !(Array.isArray(container) || isPlain(container))) return found;
+  let promises = found;
+  for (const value of Array.isArray(container) ? container : Object.values(container)) {
+    if (!isThenable(value)) promises = foreignPromisesIn(value, depth - 1, promises);
+    else if (!isOwnPromise(value)) (promises ??= []).push(value);
+  }
+  return promises;
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {

@@ -78,6 +78,8 @@ test('a transaction fails if it returns the promises of async callbacks', async 
     () => [1, 2].map(later),
     () => [map.set(1, 1), later(2)],
     () => [1, 2].map((key) => [key, later(key)]),
+    () => [1, 2].map((key) => ({ key, done: later(key) })),
+    () => ({ all: [1, 2].map(later) }),
     () => [map.set(1, 1).then(() => {})],
     () => void tango.transactSync(() => [1].map(later)),
   ] as unknown as (() => number)[]) {
@@ -90,10 +92,12 @@ test('a transaction fails if it returns the promises of async callbacks', async 
   assert.equal([await Promise.all(own), map.size], [[undefined, 0, 7], 1]);
 });
 
-test('an error with another outcome does not say that nothing was changed', () => {
+test('an error with another outcome does not say that nothing was changed', async () => {
   const error = diskError(DISK_FULL, 'nothing was changed');
+  const step = () => Promise.reject(diskError(DISK_FULL, 'nothing was changed'));
+  const ofStep = await errorOf((await logs.open()).upgrade([step]));
   assert.match(String(withProgress(error, [])), 'nothing was changed');
-  for (const copy of [withUnknownOutcome(error), withProgress(error, [7]) as Error]) {
+  for (const copy of [withUnknownOutcome(error), withProgress(error, [7]) as Error, ofStep]) {
     assert.match(copy.message, 'the disk is full, so the call may be incomplete');
     assert.not.match(copy.stack!, 'nothing was changed');
   }

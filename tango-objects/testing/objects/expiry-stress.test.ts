@@ -7,6 +7,7 @@ import { amount, inLongRun, SEED } from '../../../shared-memory/testing/amounts.
 import { freeze, unfreeze } from '../../../shared-memory/testing/freeze.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import type { MapChange } from '../../base/change-types.ts';
+import { TangoMap } from '../../map/tango-map.ts';
 import { atLocation, LOCATIONS, LogLocations } from '../contract/places.ts';
 import { moduleUrl } from '../processes/peer.ts';
 import type { PeerScope } from '../processes/peer-worker.ts';
@@ -73,7 +74,9 @@ for (const place of LOCATIONS.filter((place) => place !== 'in a shared directory
       await Promise.all(seats);
       // These changes are ordered after anything that the dead threads had sent to a gateway.
       for (const map of maps) await map.update('last', (n = 0) => Number(n) + 1, { ttlMs: 1 });
-      await until('all entries are swept', () => maps.every(({ size }) => size === 0));
+      await until('all entries are swept', () =>
+        maps.every((map) => TangoMap.storedCountOf(map) === 0),
+      );
       for (const kind of MAP_KINDS) checkWindows(await changesOf(clients[0], kind));
     },
   );
