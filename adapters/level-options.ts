@@ -1,6 +1,6 @@
 /**
- * Rejects the arguments that abstract-level would ignore, or encode as the text of a bound. Unknown options of
- * a write pass, because the interface forwards them to hooks and events.
+ * Rejects the arguments that abstract-level would ignore, or encode as the text of a bound. Unknown options
+ * of a write pass, because the interface forwards them to hooks and events.
  */
 import { checkDefined, checkKeys, checkSurplus, invalid } from './maps.ts';
 
