@@ -58,10 +58,17 @@ export function resultsOf<K, V>(index: IndexDefinition<K, V>, key: K, value: V):
     const found = resultOf(index, key, value);
     return found === undefined ? [] : [found];
   }
+  const results: unknown[] = [];
+  for (const one of elementsOf(index, key, value)) if (one !== undefined) results.push(one);
+  return results;
+}
+
+/** Runs the function of an `each` index. Throws if it throws, or if it returns a primitive. */
+export function elementsOf<K, V>(index: EachIndex<K, V>, key: K, value: V): Iterable<unknown> {
   const all = index.each(value, key) ?? [];
   // Reject a string, which would otherwise be indexed under each of its characters.
   if (typeof all !== 'object') throw invalid('each()', all, 'an array or another collection');
-  return [...all].filter((one) => one !== undefined);
+  return all;
 }
 
 /** Decodes an index value for sorting. Returns undefined if it cannot be sorted. */

@@ -4,13 +4,17 @@
  */
 import { TangoError } from '../../common/tango-error.ts';
 import { encodeKey } from '../../runtime/objects/values/object-key.ts';
-import { KEY_BYTES_MAX } from '../../runtime/objects/values/value-limits.ts';
 import { GrowingMap } from '../collections/growing-map.ts';
 import type { IndexDefinition } from './index-definition.ts';
-import { type IndexValues, isEach, resultOf, resultsOf } from './index-values.ts';
+import { elementsOf, type IndexValues, isEach, resultOf } from './index-values.ts';
 
 /** The index function has thrown for the entry, or has returned a value that only find() can match. */
 export type IndexProblem = 'failed' | 'unsortable';
+
+export interface DeclaredIndex<K, V> {
+  readonly name: string;
+  readonly index: IndexDefinition<K, V>;
+}
 
 export interface LeftOutEntry<K> {
   readonly key: K;
@@ -44,13 +48,13 @@ export class LeftOutEntries<T> {
 /** Throws ERR_INVALID_ARGUMENT unless the index has values, or no value, for an entry that is to be set. */
 export function checkIndexable<K, V>(
   object: string,
-  [name, index]: readonly [string, IndexDefinition<K, V>],
+  { name, index }: DeclaredIndex<K, V>,
   key: K,
   value: V,
 ): void {
   try {
     if (!isEach(index)) return checkResult(resultOf(index, key, value));
-    for (const result of resultsOf(index, key, value)) checkResult(result);
+    for (const result of elementsOf(index, key, value)) checkResult(result);
   } catch (cause) {
     const text = `an index cannot be computed for the value: object=${object}, index=${name}`;
     const remedy = 'correct the value, or let the index function return undefined for it';
@@ -79,9 +83,13 @@ export function notIndexedError(
 
 /** Throws if encodeKey() would. Most results need no encoding for that, which would slow down each write. */
 function checkResult(result: unknown): void {
-  if (typeof result === 'string' ? result.length <= KEY_BYTES_MAX : isShort(result)) return;
-  if (Array.isArray(result) && result.length <= SHORT_LENGTH_MAX && result.every(isShort)) return;
-  encodeKey(result);
+  if (!isShort(result) && !isShortArray(result)) encodeKey(result);
+}
+
+function isShortArray(value: unknown): boolean {
+  if (!Array.isArray(value) || value.length > SHORT_LENGTH_MAX) return false;
+  for (let i = 0; i < value.length; i++) if (!isShort(value[i])) return false;
+  return true;
 }
 
 function isShort(value: unknown): boolean {

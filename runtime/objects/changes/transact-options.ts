@@ -139,6 +139,7 @@ function foreignPromisesIn(
   if (depth === 0 || !(Array.isArray(container) || isPlain(container))) return found;
   let promises = found;
   for (const value of Array.isArray(container) ? container : Object.values(container)) {
+    if (typeof value !== 'object') continue;
     if (!isThenable(value)) promises = foreignPromisesIn(value, depth - 1, promises);
     else if (!isOwnPromise(value)) (promises ??= []).push(value);
   }
