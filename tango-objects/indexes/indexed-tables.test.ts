@@ -121,7 +121,8 @@ async function run(kind: Kind, random: Random, hasCodec: boolean, place?: string
     // Some rounds leave so few entries that the map returns to the heap.
     if (random.chance(0.15))
       for (const { map } of sides) for (let key = 2; key < KEYS; key++) map.deleteSync(key);
-    else if (small.map.size < KEYS / 4) {
+    // The others start with enough entries for a table.
+    else if (small.map.size < 0.75 * KEYS) {
       for (let i = 0; i < KEYS; i++) {
         const [key, item] = [random.below(KEYS), randomItem(random, 1 / KEYS)];
         for (const { map } of sides) map.setSync(key, item);
