@@ -8,6 +8,7 @@ import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtu
 import { until } from '../../../shared-memory/testing/within.ts';
 import { AdvisoryLock } from '../../../shared-memory/view-table.ts';
 import { open, type Tango } from '../../tango.ts';
+import { blind } from '../support/blind-writes.ts';
 import { expireSession, LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const LOG_BYTES = 2 ** 22;
@@ -24,7 +25,7 @@ async function untilFast(tango: Tango): Promise<void> {
       !calls.isPending && (path.tryOpen() || path.maySend()),
       client.counters.get(Counter.DISTURBED_APPENDS),
     ];
-    counter.increaseSync(1);
+    blind(counter).writeSync(1);
     return wasOpen && client.counters.get(Counter.DISTURBED_APPENDS) === disturbed;
   });
 }
@@ -57,7 +58,7 @@ const CAUSES: Readonly<Record<string, (tango: Tango) => Promise<unknown>>> = {
     await (await tango.lock('lock')).acquire();
     expireSession(tango);
     const counter = await tango.counter('probe');
-    assert.is(await codeOf(() => counter.increaseSync(1)), 'ERR_SESSION_EXPIRED');
+    assert.is(await codeOf(() => blind(counter).writeSync(1)), 'ERR_SESSION_EXPIRED');
   },
   'a full log': async (tango) => {
     const map = await tango.map('large');

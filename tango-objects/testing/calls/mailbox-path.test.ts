@@ -14,6 +14,7 @@ import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
 import { Pending } from '../../../shared-memory/thread-table-layout.ts';
 import type { Tango } from '../../tango.ts';
+import { blind } from '../support/blind-writes.ts';
 import { expireSession, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { attachScripted } from '../support/scripted-tango.ts';
 
@@ -57,8 +58,8 @@ test('each kind of call skips the slow path, and gets replies from the sequencer
   const calls = [
     () => counter.addSync(1),
     () => counter.add(1),
-    () => counter.increaseSync(1),
-    () => counter.increase(1),
+    () => blind(counter).writeSync(1),
+    () => blind(counter).write(1),
     () => writer.transactSync(add),
     () => writer.transact(add),
   ];
@@ -134,9 +135,9 @@ test('a change waits for the entry that is in flight, and a read sees that entry
       inFlight = [outbox.isIdle, [...outbox.batches()].length];
     },
   });
-  await counter.increase(1);
+  await blind(counter).write(1);
   assert.equal(inFlight, [false, 1]);
-  void counter.increase(10);
+  void blind(counter).write(10);
   await undefined;
   assert.is(counter.value, 11);
   assert.is(slowBatches, 0);
@@ -168,10 +169,10 @@ test('a failed append is looked up in the log, which is held for that', async ()
     held = writer.lowestHold - position;
     return lost(position);
   });
-  counter.increaseSync(1);
+  blind(counter).writeSync(1);
   assert.ok(held <= 0, 'the entry is held');
   writer.failAppend(FIRST_OBJECT_ID, lost(0));
-  assert.is(await codeOf(() => counter.increaseSync(10)), 'ERR_TIMEOUT');
+  assert.is(await codeOf(() => blind(counter).writeSync(10)), 'ERR_TIMEOUT');
   assert.is(counter.addSync(100), 101);
   assert.is(slowBatches, 0);
   await until('the holds are released', () => writer.lowestHold === Number.POSITIVE_INFINITY);
