@@ -37,6 +37,11 @@ function calls(tango: Tango): Record<string, () => Promise<unknown>> {
       const map = await tango.map('m');
       await endless((i) => map.setSync(i, TEXT));
     },
+    'setSync after a tick': async () => {
+      const map = await tango.map('m');
+      await new Promise((resolve) => process.nextTick(resolve));
+      await endless((i) => map.setSync(i, TEXT));
+    },
     transact: async () => {
       const map = await tango.map('m');
       await endless((i) => tango.transact(() => void map.set(i, TEXT)));
