@@ -27,6 +27,7 @@ import { trimBelow, trimEntry } from './log/requested-trim.ts';
 import { StreamReader } from './log/stream-reader.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';
 import { checkCalls } from './objects/base/signatures.ts';
+import type { OwnSession } from './objects/sessions/own-session.ts';
 import { prepareTrim } from './objects/trims/lost-changes.ts';
 import {
   applyProjectionChange,
@@ -76,12 +77,14 @@ export interface TailOptions {
 export class SharedLog {
   readonly #host: ClientHost;
   readonly #openState: OpenState;
+  readonly #session: OwnSession;
   #pending = new PendingAppends();
   /** Resolves once the appends that were made before those in `#pending` have completed. */
   #earlier: Promise<void> | undefined;
 
   /** @internal Use `open` or `attach`. */
-  constructor(host: ClientHost, openState: OpenState) {
+  constructor(host: ClientHost, openState: OpenState, session: OwnSession) {
+    this.#session = session;
     this.#host = host;
     this.#openState = openState;
   }
@@ -98,6 +101,7 @@ export class SharedLog {
    * @returns The position of the entry.
    * @throws `ERR_INVALID_ARGUMENT` if the payload is not a `Uint8Array`, or an option is invalid.
    * @throws `ERR_ENTRY_TOO_LARGE` if the payload is longer than `entryBytesMax`.
+   * @throws `ERR_SESSION_EXPIRED` if this thread has lost a lock and not released its {@link LockHold}.
    * @throws `ERR_TOO_MANY_STREAMS` if the entry has more than 32 streams, or the log would have more than
    *   2^20 streams.
    * @throws `ERR_LOG_FULL` or `ERR_DISK_FULL` if there is no space for the entry.
@@ -502,6 +506,7 @@ export class SharedLog {
     completion: Completion<Position[]>,
   ): AppendMany {
     this.#openState.checkWritable();
+    this.#session.checkHolds();
     checkKeys('appendMany', options, APPEND_KEYS);
     const { client } = this.#host;
     const checked = checkPayloads(payloads, client.memory.sizes.entryBytesMax);
@@ -516,6 +521,7 @@ export class SharedLog {
 
   #checkAppend(payload: Uint8Array, options: AppendOptions): Uint8Array {
     this.#openState.checkWritable();
+    this.#session.checkHolds();
     if (options !== NO_OPTIONS) checkKeys('append', options, APPEND_KEYS);
     return checkPayload(payload, this.#host.client.memory.sizes.entryBytesMax);
   }

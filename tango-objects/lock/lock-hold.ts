@@ -26,11 +26,10 @@ interface HeldLock {
  * An acquired lock, as returned by {@link TangoLock.acquire}. Call {@link release} when you are done, or
  * declare it with `await using`.
  *
- * A thread loses its locks if its event loop is blocked for `sessionTimeoutMs`. Its changes to any object
- * then fail with `ERR_SESSION_EXPIRED`, until one call has reported that error or the thread has released
- * everything that it lost. After that, changes succeed again although the thread no longer holds the lock, so
- * acquire the lock again before you retry. To protect resources outside the log, use {@link token}. See
- * docs/guides/sessions.md.
+ * A thread loses its locks if its event loop is blocked for `sessionTimeoutMs`. All its changes, to any
+ * object, then fail with `ERR_SESSION_EXPIRED` until it has released every hold that it lost. So release a
+ * hold even after an error, and acquire the lock again before you retry. To protect resources outside the
+ * log, use {@link token}. See docs/guides/sessions.md.
  */
 export class LockHold implements AsyncDisposable {
   /**
@@ -69,14 +68,15 @@ export class LockHold implements AsyncDisposable {
   }
 
   /**
-   * Releases the lock. Resolves to true if it was still held. Calling it again is safe.
+   * Releases the lock. Resolves to true if it was still held. Calling it again is safe. In a transaction,
+   * the release depends on the commit, so release the hold in a `finally` block as well.
    *
    * @throws `ERR_TIMEOUT` or `ERR_LOG_FULL` if the release cannot be written. It is then retried in the
    *   background.
    */
   release(): Promise<boolean> {
     // In a transaction, release synchronously, so that an error fails the transaction function.
-    if (this.#lock.isInBody()) return timeSliced(Promise.resolve(this.#lock.releaseSync()));
+    if (this.#lock.isInBody()) return timeSliced(Promise.resolve(this.releaseSync()));
     const released = this.#lock.release().then((wasHeld) => wasHeld && this.#session.isLive);
     // Give up the session hold only AFTER the release is in the log: earlier changes that are still pending
     // rely on the lock.
@@ -85,12 +85,12 @@ export class LockHold implements AsyncDisposable {
 
   /** Releases the lock and blocks until the change is in the log. Returns true if it was still held. */
   releaseSync(): boolean {
-    // Keep the session hold in a transaction, which may still abort.
-    if (this.#lock.isInBody()) return this.#lock.releaseSync();
     try {
       return this.#lock.releaseSync() && this.#session.isLive;
     } finally {
-      this.#session.giveBack();
+      // A transaction may still abort, so its commit gives up the session hold. A lost hold cannot wait for
+      // that, because it prevents the commit.
+      if (!this.#lock.isInBody() || !this.#session.isLive) this.#session.giveBack();
     }
   }
 

@@ -17,13 +17,16 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
+import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import { ALWAYS_ALLOWED, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isCorrupt, isFull } from '../../runtime/objects/records/change-errors.ts';
+import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
 import {
   ANY_GENERATION,
   incarnationOf,
+  SessionHold,
   type SessionId,
 } from '../../runtime/objects/sessions/own-session.ts';
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
@@ -111,6 +114,8 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   #requests = 0;
   /** Requests that no caller wants any more, by number. They may be queued, or may still reach the log. */
   readonly #abandoned = new Map<number, OwnRequest>();
+  /** The holds that transaction functions have acquired, oldest first. A hold counts once it is committed. */
+  readonly #uncommitted: SessionHold[] = [];
   /** This thread's open TangoLock objects, by name. */
   readonly #openLocks = new Map<string, WeakRef<object>>();
   readonly #finalizer = new FinalizationRegistry((name: string) => {
@@ -243,7 +248,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     return mustAppend || queues.has({ session, number, lock, permits });
   }
 
-  protected apply(operation: Operation): number | boolean {
+  protected apply(operation: Operation, { position }: ApplyContext): number | boolean {
     OPERATIONS.check(operation);
     if (operation[0] === END_SESSION) {
       const [, session, isDead, locks] = operation;
@@ -255,6 +260,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
     const [kind, session, number, lock, permits = 1] = operation;
     const request = { session, number, lock, permits };
+    if (position !== SPECULATIVE_POSITION) this.#committed(kind, request);
     if (kind === GIVE_UP) {
       const before = this.#queues.lastToken(lock);
       const wasQueued = this.#queues.remove(request);
@@ -291,6 +297,21 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   protected override tryOut(): Undo {
     return this.#queues.tryOut();
+  }
+
+  /**
+   * Updates this thread's holds from its own operations in the log. That is the only place where the outcome
+   * of a transaction that acquires or releases a lock is certain.
+   */
+  #committed(kind: RequestKind, { session, number }: Request): void {
+    const own = this.#sessions?.own;
+    if (!own?.isOwn(session)) return;
+    if (kind === GIVE_UP) return own.removeHold(number);
+    // Transactions commit in order, so the earlier holds belong to attempts that have failed.
+    while (this.#uncommitted[0]?.id <= number) {
+      const hold = this.#uncommitted.shift()!;
+      if (hold.id === number) own.addHold(hold);
+    }
   }
 
   /** Appends a request's operation. The default is the session's current generation. */
@@ -390,7 +411,9 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
       this.ready(request.lock);
       return own.isLive(request.session) && this.#queues.tokenOf(request) === token;
     };
-    const session = own.hold(request.session, () => !this.#queues.has(request));
+    const session = new SessionHold(own, request.session, request.number);
+    if (this.#binding.isInBody()) this.#uncommitted.push(session);
+    else own.addHold(session);
     return new LockHold(token, session, {
       isHeld,
       isInBody: () => this.#binding.isInBody(),

@@ -140,8 +140,7 @@ export class TangoLock {
    * the log, but does not wait for a release.
    *
    * In a transaction, the lock is held once the transaction commits. If the transaction fails with
-   * `ERR_TIMEOUT`, its outcome is unknown: check {@link LockHold.isHeld} on the hold that this call
-   * returned.
+   * `ERR_TIMEOUT`, its outcome is unknown: release the hold that this call returned.
    *
    * @throws `ERR_INVALID_ARGUMENT` if the lock is in use with different `permits`.
    */

@@ -130,15 +130,8 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
   readonly #sessions: Sessions | undefined;
   readonly #ended: EndedSessions;
   readonly #watches: NodeWatches;
-  /**
-   * Returns the session for a new ephemeral node. Counts the node as held, so that the loss of the session
-   * is reported to the application.
-   */
-  readonly #holdSession = (): SessionId | undefined => {
-    const session = this.#sessions?.take();
-    if (session !== undefined) this.#sessions?.own.hold(session);
-    return session;
-  };
+  /** Returns the session for a new ephemeral node. */
+  readonly #holdSession = (): SessionId | undefined => this.#sessions?.takeForNode();
   #tree = new NodeTree();
 
   /** @internal Use `tango.namespace`. */
@@ -526,8 +519,8 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     const rejection =
       result instanceof NodeRejection ? result : this.#expiredSessionRejection(operation);
     if (rejection === undefined) return result as R;
-    // ERR_SESSION_EXPIRED reports the loss of the session, so later changes may be accepted again.
-    if (rejection.code === 'ERR_SESSION_EXPIRED') this.#sessions?.own.hear();
+    // ERR_SESSION_EXPIRED reports the loss of the nodes, so later changes may be accepted again.
+    if (rejection.code === 'ERR_SESSION_EXPIRED') this.#sessions?.own.nodesReported();
     const error = rejection.error(this.name);
     const wasCreated = rejection !== result && !this.#binding.isInBody();
     throw wasCreated ? withUnknownOutcome(error) : error;

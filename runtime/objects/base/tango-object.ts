@@ -30,8 +30,8 @@ import { checkCalls } from './signatures.ts';
  * @throws `ERR_ENTRY_TOO_LARGE` if a change is larger than 16 MiB.
  * @throws `ERR_LOG_FULL` or `ERR_DISK_FULL` if there is no space for a change.
  * @throws `ERR_DISK_FAILED` if a change cannot be written because the disk has failed.
- * @throws `ERR_SESSION_EXPIRED` from one change after the thread has lost its locks and ephemeral nodes.
- *   See {@link LockHold}.
+ * @throws `ERR_SESSION_EXPIRED` from every change while the thread has a lost {@link LockHold}, and from one
+ *   change after it has lost its ephemeral nodes.
  * @throws `ERR_UNSUPPORTED` for a change to an object of a snapshot.
  * @example
  * ```js

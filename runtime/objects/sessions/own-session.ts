@@ -9,8 +9,10 @@
  *
  * The session word holds the number of the thread's current session, and its heartbeat (view-table.ts).
  *
- * Changes are rejected until the application has been notified of the loss. None is rejected if the session
- * held nothing, for example if the thread was only waiting for a lock.
+ * Changes are rejected until the application has released every hold that it lost. An error alone would not
+ * stop the former holder, because any call of the thread may receive it. An ephemeral node has no hold to
+ * release, so its loss rejects changes only until one error has been reported. No change is rejected if the
+ * session held nothing, for example if the thread was only waiting for a lock.
  */
 
 import { TangoError } from '../../../common/tango-error.ts';
@@ -44,19 +46,20 @@ export class OwnSession {
   /** True once something was requested under this session. Only this class assigns the field. */
   isUsed = false;
   #hasLeft = false;
-  /** The number of resources granted under the current session and not yet released. */
-  #held = 0;
-  /** The number of lost resources that the application has neither been notified of nor released. */
-  #unreported = 0;
-  /** The number of sessions lost while they had resources. A change of a lower generation is rejected. */
+  /** The holds that the application has not released, by id. The lost holds are among them. */
+  readonly #holds = new Map<number, SessionHold>();
+  #lostHolds = 0;
+  /** Whether the current session may own ephemeral nodes. */
+  #hasNodes = false;
+  /** Whether ephemeral nodes were lost, and no error has reported that yet. */
+  #hasUnreportedNodes = false;
+  /** The number of times that holds or nodes were lost. A change of a lower generation is rejected. */
   losses = 0;
   /**
-   * The session generation: the number of losses that the application has been notified of. A call reads it
-   * on entry, and its change is rejected if `losses` is greater by the time of the append.
+   * The session generation: the number of losses that the application has dealt with. A call reads it on
+   * entry, and its change is rejected if `losses` is greater by the time of the append.
    */
   term = 0;
-  /** The resources whose `signal` is in use. They are aborted when the session is lost. */
-  readonly signalled = new Set<SessionHold>();
 
   /** @param processes The process table, if several processes share the log. */
   constructor(
@@ -118,20 +121,30 @@ export class OwnSession {
     if (this.isLive(session)) this.#end();
   }
 
-  /**
-   * Records that a resource was granted. `isGone` returns true if the log shows that it was released without
-   * giveBack(), for example by a transaction.
-   */
-  hold(session: SessionId, isGone = () => false): SessionHold {
-    if (session === this.#id) this.#held++;
-    return new SessionHold(this, session, isGone);
+  /** Like take(), for the creation of an ephemeral node. */
+  takeForNode(): SessionId {
+    const session = this.take();
+    this.#hasNodes = true;
+    return session;
   }
 
-  /** Records a release. Once all lost resources have been released, their loss counts as reported. */
-  givenBack(hold: SessionHold): void {
-    this.signalled.delete(hold);
-    if (hold.session === this.#id) this.#held--;
-    else if (this.#unreported > 0 && --this.#unreported === 0) this.term = this.losses;
+  /** Records that the application has a hold. If a transaction acquired it, it may already be lost. */
+  addHold(hold: SessionHold): void {
+    this.#holds.set(hold.id, hold);
+    if (hold.session === this.#id) return;
+    this.losses++;
+    this.#loseHolds([hold]);
+  }
+
+  /** Records the release of a hold, if there is one with this id. */
+  removeHold(id: number): void {
+    // Record a loss BEFORE the release, so that the hold's signal shows it.
+    this.#checkLiveness();
+    const hold = this.#holds.get(id);
+    this.#holds.delete(id);
+    if (hold?.isLost !== true) return;
+    this.#lostHolds--;
+    this.#resume();
   }
 
   /**
@@ -143,24 +156,36 @@ export class OwnSession {
     return generation < this.losses;
   }
 
+  /** Throws ERR_SESSION_EXPIRED while the application has a lost hold. */
+  checkHolds(): void {
+    if (this.#holds.size === 0) return;
+    this.#checkLiveness();
+    if (this.#lostHolds > 0) throw this.refusal();
+  }
+
   /**
-   * Returns the error for a rejected change. The loss counts as reported only once the error reaches the
+   * Returns the error for a rejected change. Lost nodes count as reported only once the error reaches the
    * caller. An async caller gets it later, and changes that are made until then must be rejected too.
    */
   refusal(): TangoError {
-    const error = expiredError();
+    const error = expiredError(this.#lostHolds);
     const { losses } = this;
     whenReported(error, () => {
       // If another session has been lost in the meantime, that loss needs its own error.
-      if (this.losses === losses) this.hear();
+      if (this.losses === losses) this.nodesReported();
     });
     return error;
   }
 
-  /** Counts all losses as reported to the application, so that new changes are accepted. */
-  hear(): void {
-    this.term = this.losses;
-    this.#unreported = 0;
+  /** Records that an error has reported the lost ephemeral nodes to the application. */
+  nodesReported(): void {
+    this.#hasUnreportedNodes = false;
+    this.#resume();
+  }
+
+  /** Accepts new changes again if the application has dealt with every loss. */
+  #resume(): void {
+    if (this.#lostHolds === 0 && !this.#hasUnreportedNodes) this.term = this.losses;
   }
 
   get #id(): SessionId {
@@ -185,34 +210,39 @@ export class OwnSession {
   #lose(): void {
     this.#number++;
     if (!this.#hasLeft) publish('session-expired', () => ({ writer: this.incarnation }));
-    if (this.#held > 0) this.losses++;
-    this.#unreported += this.#held;
-    this.#held = 0;
-    const holds = [...this.signalled].filter((hold) => !hold.isGone);
-    this.signalled.clear();
-    if (holds.length === 0) return;
+    const holds = [...this.#holds.values()].filter((hold) => !hold.isLost);
+    if (holds.length > 0 || this.#hasNodes) this.losses++;
+    this.#hasUnreportedNodes ||= this.#hasNodes;
+    this.#hasNodes = false;
+    if (holds.length > 0) this.#loseHolds(holds);
+  }
+
+  #loseHolds(holds: readonly SessionHold[]): void {
+    this.#lostHolds += holds.length;
+    for (const hold of holds) hold.isLost = true;
     // Defer the listeners. They may start changes, which must not nest in a change or a playback pass.
     void Promise.resolve().then(() => {
-      for (const hold of holds) hold.lost();
+      for (const hold of holds) hold.abort();
     });
   }
 }
 
-/** A resource, such as a lock, that a thread holds under its session until it releases it. */
+/** A lock that a thread holds under its session until it releases it. */
 export class SessionHold {
   readonly #own: OwnSession;
   readonly session: SessionId;
-  /** See OwnSession.hold. */
-  readonly #isGone: () => boolean;
-  #isReleased = false;
+  /** Unique among the holds of this thread. */
+  readonly id: number;
+  /** Whether the session was lost before the release. Only OwnSession assigns the field. */
+  isLost = false;
   #controller: AbortController | undefined;
   /** The async context that first accessed `signal`. Abort listeners run in this context. */
   #context: SavedContext | undefined;
 
-  constructor(own: OwnSession, session: SessionId, isGone: () => boolean) {
+  constructor(own: OwnSession, session: SessionId, id: number) {
     this.#own = own;
     this.session = session;
-    this.#isGone = isGone;
+    this.id = id;
   }
 
   /** Whether the session is live. If the session has just been lost, reading this records the loss. */
@@ -220,31 +250,21 @@ export class SessionHold {
     return this.#own.isLive(this.session);
   }
 
-  get isGone(): boolean {
-    return this.#isGone();
-  }
-
-  /** Aborted with ERR_SESSION_EXPIRED if the session is lost before the resource is released. */
+  /** Aborted with ERR_SESSION_EXPIRED if the session is lost before the hold is released. */
   get signal(): AbortSignal {
-    const hadSignal = this.#controller !== undefined;
     this.#controller ??= new AbortController();
     this.#context ??= new SavedContext('LockHold.signal');
     // Check on every access, because no timer runs during a long computation.
-    if (!this.#isReleased && !this.isLive) this.lost();
-    else if (!this.#isReleased && !hadSignal) this.#own.signalled.add(this);
+    if (!this.isLive && this.isLost) this.abort();
     return this.#controller.signal;
   }
 
-  /** Releases the resource. Calling it again has no effect. */
+  /** Records the release. Calling it again has no effect. */
   giveBack(): void {
-    if (this.#isReleased) return;
-    // If the resource is already lost, abort the signal now, so that a later access shows the loss.
-    if (!this.isLive) void this.signal;
-    this.#isReleased = true;
-    this.#own.givenBack(this);
+    this.#own.removeHold(this.id);
   }
 
-  lost(): void {
+  abort(): void {
     this.#context?.runInAsyncScope(() => this.#controller?.abort(expiredError()));
   }
 }
@@ -264,9 +284,13 @@ export function numberOf(session: SessionId): number {
   return session % SESSIONS_MAX;
 }
 
-function expiredError(): TangoError {
+/** Does not name the locks, because the error may reach a request of another user. */
+function expiredError(lostHolds = 0): TangoError {
   const text =
     "this thread's locks and ephemeral nodes are lost: its event loop was blocked or its process was " +
     'disconnected for longer than sessionTimeoutMs, or the log was closed';
-  return new TangoError('ERR_SESSION_EXPIRED', text);
+  const remedy =
+    `: lostHolds=${lostHolds}; the thread can make changes again after it has released them, so declare ` +
+    'each hold with `await using`, or call hold.release() in a finally block';
+  return new TangoError('ERR_SESSION_EXPIRED', lostHolds === 0 ? text : text + remedy);
 }

@@ -100,6 +100,12 @@ export class Sessions {
     return this.own.take();
   }
 
+  /** Like take(), for the creation of an ephemeral node. */
+  takeForNode(): SessionId {
+    this.#begin();
+    return this.own.takeForNode();
+  }
+
   /** Registers an object in which sessions hold something, so that it is notified when they end. */
   watch(holder: SessionHolder): void {
     // A read-only log shows the sessions as they are stored, because it cannot tell which of them are alive.

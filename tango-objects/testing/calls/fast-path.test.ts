@@ -55,7 +55,7 @@ const CAUSES: Readonly<Record<string, (tango: Tango) => Promise<unknown>>> = {
     await other.close();
   },
   'a lost session': async (tango) => {
-    await (await tango.lock('lock')).acquire();
+    await using _hold = await (await tango.lock('lock')).acquire();
     expireSession(tango);
     const counter = await tango.counter('probe');
     assert.is(await codeOf(() => blind(counter).writeSync(1)), 'ERR_SESSION_EXPIRED');

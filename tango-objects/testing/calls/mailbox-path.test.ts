@@ -100,12 +100,12 @@ test('changes are rejected at the data limit, whatever their size', async () => 
 test('a change is rejected if its session was lost, even if the path has reopened', async () => {
   const { writer, counter } = await setUp();
   const session = viewsOf(writer).sessions.own;
-  await (await writer.lock('lock')).acquire();
+  await (await writer.namespace('nodes')).create('/e', 1, { ephemeral: true });
   expireSession(writer);
   const early = counter.add(1);
   // The application learns of the loss, which reopens the path for its later changes.
   assert.ok(session.isOver(session.term));
-  session.hear();
+  session.nodesReported();
   assert.is(await codeOf(() => early), 'ERR_SESSION_EXPIRED');
   assert.is(counter.addSync(10), 10);
 });

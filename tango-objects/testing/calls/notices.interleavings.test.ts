@@ -96,7 +96,7 @@ function fastPathOn(buffers: LogBuffers): FastPath {
   );
   unwatched(() => client.stagingOf(0));
   const session = new OwnSession(memory.views, WRITER, client.incarnation);
-  session.hold(session.take());
+  session.takeForNode();
   const playback = { position: 0, tryPlayTo: () => true };
   const compaction = { checksAgainAt: { bytes: Infinity, appends: Infinity } };
   return new FastPath({

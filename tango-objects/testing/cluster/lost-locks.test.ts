@@ -85,6 +85,8 @@ async function checkStalledHolder([one, other]: readonly Tango[]): Promise<void>
     return [
       (saved.hold as LockHold).isHeld,
       await rejected,
+      await codeOf(() => map.set('may rely on it', 'stalled')),
+      await (saved.hold as LockHold).release(),
       await codeOf(() => map.set('does not', 'stalled')),
     ];
   }, unblockSignal);
@@ -92,7 +94,7 @@ async function checkStalledHolder([one, other]: readonly Tango[]): Promise<void>
   const hold = await within(TIMEOUT_MS, 'the lock of a stalled thread', lock.acquire());
   assert.ok(hold.token > first);
   unblock(unblockSignal);
-  assert.equal(await after, [false, 'ERR_SESSION_EXPIRED', 'none']);
+  assert.equal(await after, [false, 'ERR_SESSION_EXPIRED', 'ERR_SESSION_EXPIRED', false, 'none']);
   const map = await other.map('changes');
   await other.sync();
   assert.equal([...map.keys()], ['does not']);
@@ -101,7 +103,7 @@ async function checkStalledHolder([one, other]: readonly Tango[]): Promise<void>
 
 lostLocks('releases the lock of a dead thread', async () => checkDeadHolder(await openTwo(300)));
 
-lostLocks('releases the lock of a stalled thread and rejects its next change', async () => {
+lostLocks('releases the lock of a stalled thread and rejects its changes', async () => {
   await checkStalledHolder(await openTwo(300));
 });
 

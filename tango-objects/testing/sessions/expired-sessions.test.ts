@@ -9,7 +9,7 @@ import { LogMemory } from '../../../actors/log-memory.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
-import { codeOf, codeOfSync } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, codeOfSync, errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { sleep, until, within } from '../../../shared-memory/testing/within.ts';
 import { ViewTable } from '../../../shared-memory/view-table.ts';
 import type { Tango } from '../../tango.ts';
@@ -26,14 +26,19 @@ async function opened(options = {}): Promise<{ tango: Tango; expire(): void }> {
   return { tango, expire: () => expireSession(tango) };
 }
 
-expired('the next change of any kind is rejected, exactly once', async () => {
-  const { tango, expire } = await opened();
+/** Gives the thread something to lose whose loss a single error reports. */
+async function createNode(tango: Tango): Promise<void> {
+  await (await tango.namespace('members')).create('/', 1, { ephemeral: true, sequential: true });
+}
+
+/** Returns one call for each way in which a change reaches the log. */
+async function waysToChange(tango: Tango): Promise<(() => unknown)[]> {
   const lock = await tango.lock('l');
   const map = await tango.map<string, number>('map');
   const logMap = await tango.map<string, number>('log map', { values: 'log' });
   const queue = await tango.queue<number>('queue');
   const nodes = await tango.namespace('nodes');
-  const ways: (() => unknown)[] = [
+  return [
     () => map.set('k', 1),
     () => map.setSync('k', 1),
     () => map.update('k', () => 1),
@@ -43,18 +48,106 @@ expired('the next change of any kind is rejected, exactly once', async () => {
     () => nodes.create('/e', 1, { ephemeral: true, sequential: true }),
     () => tango.transact(() => map.setSync('k', 2)),
     () => tango.transactSync(() => map.setSync('k', (map.get('k') ?? 0) + 1)),
-    () => lock.tryAcquire(),
-    () => lock.tryAcquireSync(),
+    async () => (await lock.tryAcquire())?.release(),
+    () => lock.tryAcquireSync()?.releaseSync(),
     () => tango.counter(`new ${Math.random()}`),
   ];
-  for (const way of ways) {
-    const hold = await (await tango.lock('held')).acquire();
+}
+
+for (const link of ['direct', 'mailbox']) {
+  expired(`every change is rejected until the lost holds are released: ${link}`, async () => {
+    const { tango, expire } = await opened({ link });
+    const payload = Uint8Array.of(1);
+    const appends = [() => tango.log.append(payload), () => tango.log.appendManySync([payload])];
+    for (const way of [...(await waysToChange(tango)), ...appends]) {
+      const first = await (await tango.lock('first')).acquire();
+      const second = await (await tango.lock('second')).acquire();
+      expire();
+      assert.match(
+        (await errorOf(way)).message,
+        /locks.* are lost.* lostHolds=2; .*release/,
+        `${way}`,
+      );
+      assert.equal(
+        [first.isHeld, await first.release(), first.releaseSync()],
+        [false, false, false],
+      );
+      assert.match((await errorOf(way)).message, /locks.* are lost.* lostHolds=1;/, `${way}`);
+      assert.is(second.releaseSync(), false);
+      assert.is(await codeOf(way), 'none', `${way}`);
+    }
+  });
+}
+
+expired('the loss of ephemeral nodes rejects one change of any kind', async () => {
+  const { tango, expire } = await opened();
+  for (const way of await waysToChange(tango)) {
+    await createNode(tango);
     expire();
     assert.is(await codeOf(way), 'ERR_SESSION_EXPIRED', String(way));
     assert.is(await codeOf(way), 'none', String(way));
-    assert.is(hold.isHeld, false);
-    assert.is(await hold.release(), false);
   }
+});
+
+expired('a lost hold and a lost node must each be dealt with', async () => {
+  const { tango, expire } = await opened();
+  const counter = await tango.counter('c');
+  const add = () => codeOf(() => counter.add());
+  for (const errors of [0, 2]) {
+    await createNode(tango);
+    const hold = await (await tango.lock('l')).acquire();
+    expire();
+    for (let i = 0; i < errors; i++) assert.is(await add(), 'ERR_SESSION_EXPIRED');
+    await hold.release();
+    assert.equal([await add(), await add()], [errors ? 'none' : 'ERR_SESSION_EXPIRED', 'none']);
+  }
+});
+
+for (const link of ['direct', 'mailbox']) {
+  expired(`only what a transaction commits counts as a hold: ${link}`, async () => {
+    const { tango, expire } = await opened({ link });
+    const [lock, counter] = [await tango.lock('l'), await tango.counter('c')];
+    const failing = (body: () => unknown) => (): never => {
+      body();
+      throw new Error('rolled back');
+    };
+    const rollBack = (body: () => unknown) =>
+      assert.throws(() => tango.transactSync(failing(body)), /rolled back/);
+    const codeAfterLoss = () => {
+      expire();
+      return codeOf(() => counter.add());
+    };
+
+    rollBack(() => lock.tryAcquireSync());
+    await tango.transact(() => [rollBack(() => lock.tryAcquireSync()), counter.addSync()]);
+    const released = await lock.acquire();
+    await tango.transact(() => released.releaseSync());
+    await tango.transact(() => lock.tryAcquireSync()?.releaseSync());
+    assert.is(await codeAfterLoss(), 'none');
+
+    const hold = (await tango.transact(() => lock.tryAcquireSync()))!;
+    rollBack(() => hold.releaseSync());
+    assert.is(await codeAfterLoss(), 'ERR_SESSION_EXPIRED');
+    const handOver = () => [counter.addSync(), hold.releaseSync()];
+    assert.is(await codeOf(() => tango.transact(handOver)), 'ERR_SESSION_EXPIRED');
+    assert.is(await counter.add(), 3, 'the release of a lost hold needs no commit');
+  });
+}
+
+expired('a hold that is lost before its transaction commits stops the thread too', async () => {
+  const { tango, expire } = await opened();
+  const [lock, counter] = [await tango.lock('l'), await tango.counter('c')];
+  const hold = await tango.transact(() => {
+    const acquired = lock.tryAcquireSync()!;
+    expire();
+    return acquired;
+  });
+  assert.equal(
+    [await codeOf(() => counter.add()), hold.signal.aborted],
+    ['ERR_SESSION_EXPIRED', true],
+  );
+  await hold.release();
+  assert.is(await counter.add(), 1);
 });
 
 for (const who of ['another thread', 'the thread itself']) {
@@ -76,6 +169,7 @@ for (const who of ['another thread', 'the thread itself']) {
       assert.ok(threads.notices() > notices, 'a blocked thread is notified');
     } else assert.not(hold.isHeld);
     assert.is(await codeOf(() => counter.addSync(1)), 'ERR_SESSION_EXPIRED');
+    hold.releaseSync();
     assert.is(counter.addSync(1), 4);
   });
 }
@@ -113,7 +207,7 @@ for (const link of ['direct', 'mailbox']) {
   expired(`transactSync is rejected after it drains a rejected change: ${link}`, async () => {
     const { tango, expire } = await opened({ link });
     const map = await tango.map<string, number>('map');
-    await (await tango.lock('l')).acquire();
+    await createNode(tango);
     const earlier = codeOf(() => map.set('a', 1));
     expire();
     const blocking = codeOf(() => tango.transactSync(() => map.setSync('b', 1)));
@@ -128,7 +222,7 @@ for (const link of ['direct', 'mailbox']) {
     expired(`${call} is rejected after a read drains a rejected change: ${link}`, async () => {
       const { tango, expire } = await opened({ link });
       const map = await tango.map<string, number>('map');
-      await (await tango.lock('l')).acquire();
+      await createNode(tango);
       const earlier = codeOf(() => map.set('a', 1));
       expire();
       assert.is(map.get('a'), undefined);
@@ -145,17 +239,18 @@ for (const link of ['direct', 'mailbox']) {
 expired('a late rejection for one loss does not count as the report of the next loss', async () => {
   const { tango, expire } = await opened();
   const map = await tango.map<string, number>('map');
-  const [first, second] = [await tango.lock('first'), await tango.lock('second')];
-  await first.acquire();
+  await createNode(tango);
+  const nodes = await tango.namespace('members');
   const earlier = codeOf(() => map.set('a', 1));
   expire();
   assert.is(
     codeOfSync(() => map.setSync('b', 1)),
     'ERR_SESSION_EXPIRED',
   );
-  const hold = second.tryAcquireSync();
+  nodes.createSync('/second', 1, { ephemeral: true });
+  const { session } = nodes;
   expire();
-  assert.is(hold?.isHeld, false);
+  assert.is.not(nodes.session, session);
   assert.is(await earlier, 'ERR_SESSION_EXPIRED');
   assert.is(await codeOf(() => map.setSync('c', 1)), 'ERR_SESSION_EXPIRED');
 });
@@ -164,7 +259,7 @@ for (const call of ['setSync', 'deleteSync'] as const) {
   expired(`${call} is rejected after it drains a rejected transaction`, async () => {
     const { tango, expire } = await opened({ link: 'mailbox' });
     const map = await tango.map<string, number>('map');
-    await (await tango.lock('l')).acquire();
+    await createNode(tango);
     // The transaction stays in the call queue while this change is in flight.
     void map.set('a', 1).catch(() => {});
     const earlier = codeOf(() => tango.transact(() => map.setSync('b', 1)));
@@ -183,13 +278,14 @@ expired(
     const [one, two] = [await tango.lock('one'), await tango.lock('two')];
     const nodes = await tango.namespace('nodes');
     const seen = await other.lock('one');
-    await one.acquire();
+    const lost = await one.acquire();
     nodes.createSync('/e', 1, { ephemeral: true });
     expire();
     assert.is(await codeOf(() => two.acquire()), 'ERR_SESSION_EXPIRED');
+    await lost.release();
     const hold = await two.acquire();
     nodes.createSync('/f', 1, { ephemeral: true });
-    await until('others say in the log what has ended', () => seen.holder === undefined);
+    await until('others say in the log what has ended', () => !nodes.exists('/e') && !seen.holder);
     await heartbeats(tango, 2);
     await tango.sync();
     assert.ok(hold.isHeld);
