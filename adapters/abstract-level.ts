@@ -6,6 +6,7 @@ import {
   AbstractLevel,
   type AbstractOpenOptions,
 } from 'abstract-level';
+import { claimKeys } from './key-claims.ts';
 import { checkLevelCalls, checkOpenOptions } from './level-options.ts';
 import {
   boundsOf,
@@ -174,7 +175,9 @@ export class TangoLevel<K = string, V = string> extends AbstractLevel<Buffer, K,
 }
 
 function accessTo(map: LevelMap, stale: boolean): LevelAccess {
-  return new MapAccess(checkSortedMap<string, Buffer>(map), stale);
+  const checked = checkSortedMap<string, Buffer>(map);
+  claimKeys(checked, 'abstract-level', '');
+  return new MapAccess(checked, stale);
 }
 
 /** Returns the part of the manifest that depends on where the log is stored. */

@@ -18,6 +18,7 @@ type OptionsOf<K> = K extends { opts: infer Options }
       serialization?: K['serialization' & keyof K] | false;
       sanitize?: object;
       stats?: boolean;
+      throwOnErrors?: boolean;
     };
 type Keyv6Property = 'namespace' | 'ttl' | 'compression' | 'encryption' | 'checkExpired';
 
@@ -50,7 +51,8 @@ export function store(map: CacheMap): TangoCacheStore {
 /**
  * Creates a Keyv for the `stores` option of cache-manager's `createCache`, backed by a sorted map. It uses
  * cache-manager's own copy of keyv, whichever version the program has installed. Caches with different
- * namespaces can share a map. See docs/guides/adapters.md.
+ * namespaces can share a map. A failed write rejects, unless `throwOnErrors` is false. See
+ * docs/guides/adapters.md.
  *
  * @throws `ERR_INVALID_ARGUMENT` if `map` is not a sorted map or an option is unknown, `stale` is not a
  *   boolean, or `namespace` is `undefined`.
@@ -67,7 +69,25 @@ export function createKeyv(map: CacheMap, options: KeyvOptions = {}): Keyv {
     paths: importingFolders(),
   });
   const keyv = createRequire(main)('keyv');
-  return new (keyv.Keyv ?? keyv.default)({ ...keyvOptions, store: cacheStore });
+  const Keyv = keyv.Keyv ?? keyv.default;
+  const Type = given.throwOnErrors === false ? Keyv : throwing(Keyv);
+  return new Type({ ...keyvOptions, store: cacheStore });
+}
+
+/**
+ * Returns a Keyv class whose calls reject with the errors that they emit. No option does that in every
+ * version: keyv 6 throws only if there is no listener, and cache-manager 8 adds a listener.
+ */
+function throwing(
+  Base: new (options: object) => { emit(event: string, ...values: unknown[]): boolean },
+) {
+  return class Keyv extends Base {
+    override emit(event: string, ...values: unknown[]): boolean {
+      const hadListeners = super.emit(event, ...values);
+      if (event !== 'error') return hadListeners;
+      throw typeof values[0] === 'string' ? new Error(values[0]) : values[0];
+    }
+  };
 }
 
 export type { StoreOptions, TangoCacheStore };

@@ -6,10 +6,12 @@
  * second. The store therefore detects each instance, and its version, from the properties that the Keyv
  * constructor accesses, and rejects sharing that it cannot support.
  */
+
 import { EventEmitter } from 'node:events';
 import { types } from 'node:util';
 import { TangoError, type TangoSortedMap } from '../index.ts';
 import { clientKeyOf } from './hits.ts';
+import { claimKeys } from './key-claims.ts';
 import { MapAccess } from './map-access.ts';
 import {
   allChanges,
@@ -64,6 +66,7 @@ export class TangoCacheStore extends EventEmitter {
     this.#needsKeyv = needsKeyv;
     const { stale } = checkOptions(options, ['stale']);
     this.#access = new MapAccess(checkSortedMap<CacheKey, unknown>(map), stale);
+    claimKeys(map, 'cache', undefined);
   }
 
   /** The namespace that this store reads and writes. Keyv assigns it. */

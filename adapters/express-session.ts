@@ -1,6 +1,6 @@
 /** `tangolog/express-session`: sessions that all threads share. */
 
-import { type SessionData, Store } from 'express-session';
+import { type Session, type SessionData, Store } from 'express-session';
 import type { Callback } from './call-back.ts';
 import type { GivenMap } from './maps.ts';
 import { checkCalls, checkSurplus } from './maps.ts';
@@ -12,7 +12,8 @@ import { WebSessions } from './web-sessions.ts';
  * Creates the `store` for express-session. Each session is stored as JSON under its id until its cookie
  * expires. See docs/guides/adapters.md.
  *
- * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map, an option is invalid, or the keys overlap another
+ *   store's.
  * @throws `ERR_UNSUPPORTED` if the installed version of express-session is not supported.
  */
 export function store(
@@ -41,9 +42,25 @@ class TangoSessionStore extends Store {
     this.#sessions.respond(callback, () => this.#sessions.get(id));
   }
 
-  /** Saves a session, replacing any stored version. */
+  /** Creates a request's session from the result of {@link get}, as the package's `Store` does. */
+  override createSession(
+    request: Parameters<Store['createSession']>[0],
+    loaded: SessionData,
+  ): Session & SessionData {
+    const session = super.createSession(request, loaded);
+    if (this.#sessions.isStored(session.id, loaded)) this.#sessions.markStored(session.id, session);
+    return session;
+  }
+
+  /**
+   * Saves a session, replacing any stored version. If the session was loaded from this store, and has since
+   * been destroyed or has expired, the call succeeds without saving it.
+   */
   set(id: string, session: SessionData, callback?: Callback): void {
-    this.#sessions.respond(callback, () => this.#sessions.set(id, session));
+    const sessions = this.#sessions;
+    sessions.respond(callback, () =>
+      'reload' in session ? sessions.setOfRequest(id, session) : sessions.set(id, session),
+    );
   }
 
   /**

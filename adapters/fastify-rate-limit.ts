@@ -1,7 +1,15 @@
 /** `tangolog/fastify-rate-limit`: rate limits that are enforced across all threads. */
 import type { FastifyRateLimitStore, FastifyRateLimitStoreCtor } from '@fastify/rate-limit';
 import { type Callback, callBack } from './call-back.ts';
-import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
+import {
+  addHit,
+  clientKeyOf,
+  HitCounts,
+  type Hits,
+  refundHit,
+  type Step,
+  settingsName,
+} from './hits.ts';
 import type { GivenMap } from './maps.ts';
 import { clockMs } from './maps.ts';
 import { type PrefixedStoreOptions as LimitStoreOptions, optionsIn } from './options.ts';
@@ -34,10 +42,10 @@ interface State {
 }
 
 /**
- * Creates the `store` for one registration of `@fastify/rate-limit`. Give each registration its own map or
- * `prefix`. See docs/guides/adapters.md.
+ * Creates the `store` for one registration of `@fastify/rate-limit`. See docs/guides/adapters.md.
  *
- * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map or an option is invalid.
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map, an option is invalid, or the keys overlap another
+ *   store's.
  * @throws `ERR_UNSUPPORTED` if the installed version of `@fastify/rate-limit` is not supported.
  */
 export function store(
@@ -47,13 +55,13 @@ export function store(
 /**
  * Creates the `store` for one registration of `@fastify/rate-limit`, with the default options.
  *
- * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map.
+ * @throws `ERR_INVALID_ARGUMENT` if `map` is not a map, or the keys overlap another store's.
  * @throws `ERR_UNSUPPORTED` if the installed version of `@fastify/rate-limit` is not supported.
  */
 export function store(map: HitMap): FastifyRateLimitStoreCtor;
 export function store(map: HitMap): FastifyRateLimitStoreCtor {
   checkVersion('@fastify/rate-limit');
-  const counts = new HitCounts(map, optionsIn(arguments));
+  const counts = new HitCounts(map, optionsIn(arguments), 'fastify-rate-limit');
   return class extends LimitStore {
     constructor(limit: object) {
       super(counts, limit, 'global|');
@@ -64,15 +72,17 @@ export function store(map: HitMap): FastifyRateLimitStoreCtor {
 class LimitStore implements FastifyRateLimitStore {
   readonly #counts: HitCounts;
   readonly #limit: Limit;
-  /** Prepended to the keys of this limit. */
-  readonly #scope: string;
+  /** Returns the start of this limit's keys. */
+  readonly #scope: () => string;
   /** The number of child stores created under each name. */
   readonly #children = new Map<string, number>();
 
   constructor(counts: HitCounts, limit: Limit, scope: string) {
     this.#counts = counts;
     this.#limit = limit;
-    this.#scope = scope;
+    const { groupId, max, timeWindow } = limit;
+    // The routes of a group share a count, even if their `max` differs.
+    this.#scope = counts.scope(scope, groupId ? [timeWindow] : [max, timeWindow]);
   }
 
   /**
@@ -115,7 +125,7 @@ class LimitStore implements FastifyRateLimitStore {
   /** Applies `step` to the client's count, or only reads it if there is no `step`, and calls back. */
   #respond(client: unknown, callback: Callback<State>, step?: Step): void {
     callBack(callback, async () => {
-      const key = this.#scope + clientKeyOf(client);
+      const key = this.#scope() + clientKeyOf(client);
       return stateOf(await (step ? this.#counts.change(key, step) : this.#counts.get(key)));
     });
   }
@@ -148,7 +158,7 @@ function incrArguments(
  */
 function nameOf({ routeInfo, max, timeWindow }: Limit): string {
   if (routeInfo?.url !== undefined) return `${routeInfo.method} ${routeInfo.url}`;
-  return [max, timeWindow].map((value) => (typeof value === 'number' ? value : '*')).join('/');
+  return settingsName([max, timeWindow]);
 }
 
 function stateOf(hits: Hits | undefined): State {

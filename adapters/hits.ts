@@ -1,5 +1,7 @@
 /** The storage of both rate limiters: one count per key, which expires at the end of its window. */
+
 import { isUtf8 } from 'node:buffer';
+import { claimKeys, type KeyClaim } from './key-claims.ts';
 import { checkMap, clockMs, type GivenMap, invalid, ttlOf } from './maps.ts';
 import { checkOptions, type PrefixedStoreOptions } from './options.ts';
 import { PrefixedKeys } from './prefixed-keys.ts';
@@ -21,11 +23,32 @@ export type Step<T extends Window = Window> = (hits: Window, now: number) => T;
 
 export class HitCounts {
   readonly #keys: PrefixedKeys<number>;
+  readonly #claim: KeyClaim;
 
-  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map or an option is invalid. */
-  constructor(map: GivenMap<string, number>, options: PrefixedStoreOptions | undefined) {
+  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map, an option is invalid, or the keys are in use. */
+  constructor(
+    map: GivenMap<string, number>,
+    options: PrefixedStoreOptions | undefined,
+    adapter: string,
+  ) {
     const checked = checkOptions(options, ['prefix', 'stale']);
     this.#keys = new PrefixedKeys(checkMap<string, number>(map), checked);
+    this.#claim = claimKeys(map, adapter, checked.prefix);
+  }
+
+  /**
+   * Registers a limit, and returns a function that returns the start of its keys. That is `scope`, unless
+   * this thread has limits with different `settings` there. They must not share a count, because a short
+   * window would reset a long window. ALL of them then add their settings, so that the keys do not depend on
+   * the order in which a thread creates its limits.
+   */
+  scope(scope: string, settings: readonly unknown[]): () => string {
+    const { limits } = this.#claim;
+    const name = settingsName(settings);
+    const names = limits.get(scope) ?? new Set();
+    limits.set(scope, names.add(name));
+    const separate = `${scope}${name}|`;
+    return () => (names.size > 1 ? separate : scope);
   }
 
   /** Identifies where the counts are stored. */
@@ -89,6 +112,11 @@ export function clientKeyOf(key: unknown): string {
     throw invalid('key', key, 'a string, a number, or an object with its own toString()');
   }
   return String(key);
+}
+
+/** Names the settings of a limit, such as its maximum and its window. They may be functions. */
+export function settingsName(settings: readonly unknown[]): string {
+  return settings.map((value) => (typeof value === 'number' ? value : '*')).join('/');
 }
 
 /** Counts a hit. The first hit opens a window, and later hits do not extend it. */

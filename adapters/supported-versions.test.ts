@@ -86,7 +86,7 @@ versions("in a workspace, the application's own version decides", async () => {
   assert.throws(() => create(map), /version=6/);
   install('app', 'cache-manager', 7);
   link('node_modules/keyv-5', 'app/node_modules/keyv');
-  assert.ok('opts' in Object(createKeyv(map)), 'the Keyv has version 5');
+  assert.ok('opts' in Object(createKeyv(await tango.sortedMap('cache'))), 'the Keyv has version 5');
 });
 
 versions.run();

@@ -23,16 +23,20 @@ const MAJORS = {
 export const OWN_FOLDER = folderOf(import.meta.url);
 
 /**
- * Throws ERR_UNSUPPORTED if the installed version of a package is not supported, or if the process has no
- * free file descriptor. It accepts a package that it cannot find, which the application may have bundled.
+ * Returns the installed version of a package. Throws ERR_UNSUPPORTED if it is not supported, or if the
+ * process has no free file descriptor. It accepts a package that it cannot find, which the application may
+ * have bundled.
  *
  * @param folders The folders from which the package is resolved, in the order of precedence.
  */
-export function checkVersion(name: keyof typeof MAJORS, folders = importingFolders()): void {
+export function checkVersion(
+  name: keyof typeof MAJORS,
+  folders = importingFolders(),
+): string | undefined {
   const [first, last] = MAJORS[name];
   const version = installedVersion(name, folders);
   const major = Number.parseInt(version ?? `${last}`, 10);
-  if (major >= first && major <= last) return;
+  if (major >= first && major <= last) return version;
   const supported = first === last ? last : `${first} to ${last}`;
   const text = `tangolog supports ${name} ${supported}, but another is installed: version=${version}`;
   const remedy = `run \`npm install ${name}@${last}\`${major > last ? ', or upgrade tangolog' : ''}`;

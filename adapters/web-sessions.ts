@@ -3,7 +3,9 @@
  * its map entry. It is the expiry of the session's cookie or, if the cookie has none, `ttlMs` after the
  * last save or touch.
  */
+
 import { type Callback, callBack } from './call-back.ts';
+import { claimKeys } from './key-claims.ts';
 import { checkMap, clockMs, type GivenMap, invalid, newDate, RealDate, ttlOf } from './maps.ts';
 import { checkOptions, type SessionStoreOptions } from './options.ts';
 import { PrefixedKeys } from './prefixed-keys.ts';
@@ -23,13 +25,16 @@ const EXPIRES = /(?<="expires":)"[^"]*"/;
 export class WebSessions<Session extends WebSession> {
   readonly #keys: PrefixedKeys<string>;
   readonly #ttlMs: number;
+  /** The ids of the objects that stand for a stored session. Saving such an object never creates an entry. */
+  readonly #storedIds = new WeakMap<object, string>();
 
-  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map or an option is invalid. */
+  /** Throws ERR_INVALID_ARGUMENT if `map` is not a map, an option is invalid, or the keys are in use. */
   constructor(map: GivenMap<string, string>, options: SessionStoreOptions | undefined) {
     const checkedMap = checkMap<string, string>(map);
     const checked = checkOptions(options, ['ttlMs', 'prefix', 'stale']);
     this.#keys = new PrefixedKeys(checkedMap, checked);
     this.#ttlMs = checked.ttlMs;
+    claimKeys(checkedMap, 'sessions', checked.prefix);
   }
 
   /**
@@ -45,7 +50,20 @@ export class WebSessions<Session extends WebSession> {
 
   /** Resolves to a copy that the caller may change. */
   get(id: string): Promise<Session | undefined> {
-    return this.#keys.read(() => this.#load(this.#keys.prefix + id));
+    return this.#keys.read(() => {
+      const session = this.#load(this.#keys.prefix + id);
+      if (session !== undefined) this.markStored(id, session);
+      return session;
+    });
+  }
+
+  /** Records that `session` was loaded from the store or saved in it. See set(). */
+  markStored(id: string, session: Session): void {
+    this.#storedIds.set(session, id);
+  }
+
+  isStored(id: string, session: Session): boolean {
+    return this.#storedIds.get(session) === id;
   }
 
   /** Resolves to an object that maps each session id to its session. */
@@ -62,7 +80,14 @@ export class WebSessions<Session extends WebSession> {
     return this.#keys.read(() => this.#keys.keys().length);
   }
 
+  /**
+   * Saves a session. If the object stands for a stored session that has since been destroyed or has expired,
+   * nothing is written, so that a request in progress cannot undo a logout.
+   */
   set(id: string, session: Session): Promise<void> {
+    if (this.isStored(id, session)) {
+      return this.#sendNow(this.#setIf(id, session, (key) => this.#keys.map.has(key)));
+    }
     const json = JSON.stringify(session);
     const leftMs = this.#deadlineOf(session) - clockMs();
     if (leftMs <= 0) return this.destroy(id);
@@ -70,6 +95,13 @@ export class WebSessions<Session extends WebSession> {
     return this.#sendNow(
       this.#keys.write(() => map.set(prefix + id, json, { ttlMs: ttlOf(leftMs) })),
     );
+  }
+
+  /** Like set(), for a request's own session object, which the request may save again after a logout. */
+  setOfRequest(id: string, session: Session): Promise<void> {
+    // A transaction may be rolled back, or repeat the call.
+    if (this.#keys.log.isInTransaction()) return this.set(id, session);
+    return this.set(id, session).then(() => this.markStored(id, session));
   }
 
   /**
@@ -81,20 +113,27 @@ export class WebSessions<Session extends WebSession> {
     session: Session,
     check: (stored: Session | undefined) => Error | undefined,
   ): Promise<void> {
-    const { map, prefix, log } = this.#keys;
-    const [key, json, endsAt] = [prefix + id, JSON.stringify(session), this.#deadlineOf(session)];
-    const isInTransaction = log.isInTransaction();
-    const outcome = this.#keys.update(key, () => {
-      const error = check(this.#load(key));
+    const isInTransaction = this.#keys.log.isInTransaction();
+    let error: Error | undefined;
+    const saved = this.#setIf(id, session, (key) => {
+      error = check(this.#load(key));
+      // Elsewhere, throwing would repeat the other calls of the group, and later changes could overtake them.
       if (error !== undefined && isInTransaction) throw error;
-      // Throwing would repeat the other calls of the group, and later changes could overtake them.
-      if (error !== undefined) return error;
+      return error === undefined;
+    });
+    return this.#sendNow(saved.then(() => error && Promise.reject(error)));
+  }
+
+  /** Atomically saves a session if `isAllowed` returns true for its key. */
+  #setIf(id: string, session: Session, isAllowed: (key: string) => boolean): Promise<void> {
+    const { map, prefix } = this.#keys;
+    const [key, json, endsAt] = [prefix + id, JSON.stringify(session), this.#deadlineOf(session)];
+    return this.#keys.update(key, () => {
+      if (!isAllowed(key)) return;
       const leftMs = endsAt - clockMs();
       if (leftMs <= 0) map.deleteSync(key);
       else map.setSync(key, json, { ttlMs: ttlOf(leftMs) });
-      return undefined;
     });
-    return this.#sendNow(outcome.then((error) => error && Promise.reject(error)));
   }
 
   /**

@@ -28,8 +28,10 @@ test('a store rejects a missing prefix, an unknown option and a surplus argument
     ])
       assert.throws(() => Reflect.apply(create, null, [map, ...rest]), INVALID);
   }
-  for (const create of [limitStore, fastifyLimitStore, cacheStore, keyvStore, createKeyv])
-    assert.ok(Reflect.apply(create, null, [map, 0, [map]]));
+  for (const create of [limitStore, fastifyLimitStore, cacheStore, keyvStore, createKeyv]) {
+    const own = await tango.sortedMap(`map ${Math.random()}`);
+    assert.ok(Reflect.apply(create, null, [own, 0, [own]]));
+  }
   assert.throws(() => new TangoLevel(map, { errorIfExists: true }), INVALID);
 });
 
@@ -37,20 +39,22 @@ test('the methods of a store reject a surplus argument', async () => {
   await using tango = await open();
   const map = await tango.sortedMap('map');
   await map.set(['', 'ann'], 1);
+  const [hits, sessions] = [await tango.map('hits'), await tango.map('sessions')];
+  await Promise.all([hits.set('bob', 1), sessions.set('bob', '{}')]);
   for (const [store, method] of [
-    [limitStore(map), 'resetAll'],
-    [sessionStore(map), 'clear'],
+    [limitStore(hits), 'resetAll'],
+    [sessionStore(sessions), 'clear'],
     [cacheStore(map), 'clear'],
   ] as const)
     await assert.rejects(async () => Reflect.get(store, method).call(store, 'ann'), INVALID);
   for (const [store, method, ...args] of [
-    [limitStore(map), 'increment', 'ann', 5],
-    [sessionStore(map), 'all', () => {}, 'prefix'],
+    [limitStore(hits), 'increment', 'ann', 5],
+    [sessionStore(sessions), 'all', () => {}, 'prefix'],
     [keyvStore(map), 'delete', 'ann', 'bob'],
     [keyvStore(map), 'set', 'bob', 1, { ttlMs: 5 }],
   ] as const)
     await assert.rejects(async () => Reflect.get(store, method).apply(store, args), INVALID);
-  assert.equal(map.size, 1);
+  assert.deepEqual([map.size, hits.size, sessions.size], [1, 1, 1]);
 });
 
 test('a database or sublevel rejects what it would take for no restriction', async () => {

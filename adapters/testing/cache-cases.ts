@@ -236,6 +236,31 @@ export const cacheCases: Cases = {
     }
   },
 
+  async 'cache-manager: a failed write rejects, and a failed read is a miss'({
+    tango,
+    sortedMaps,
+  }) {
+    const [map] = await sortedMaps();
+    const cache = createCache({ stores: [createKeyv(map)] });
+    const quiet = createCache({ stores: [createKeyv(map, { throwOnErrors: false })] });
+    const codes: string[] = [];
+    cache.stores[0].on('error', ({ code }) => codes.push(code));
+    await tango.drop(map.name);
+    for (const write of [
+      () => cache.set('a', 1),
+      () => cache.mset([{ key: 'a', value: 1 }]),
+      () => cache.del('a'),
+      () => cache.mdel(['a']),
+      () => cache.clear(),
+      () => cache.wrap('a', () => 1),
+    ]) {
+      await assert.rejects(write, { code: 'ERR_DROPPED' }, String(write));
+      assert.equal(codes.splice(0).at(-1), 'ERR_DROPPED', 'the listeners are called too');
+    }
+    assert.deepEqual([await cache.get('a'), await cache.mget(['a'])], [undefined, [undefined]]);
+    assert.equal(await quiet.set('a', 1), 1);
+  },
+
   async 'cache-manager: threads share a computed value until it expires'({ sortedMaps, pass }) {
     const maps = await sortedMaps();
     const [one, other] = maps.map((map) =>

@@ -278,7 +278,10 @@ test('a read-only transaction is current when other reads advance the view', asy
 test('close() completes the writes that were called before it', async (here) => {
   const closing = await openAt(etcd.endpoints[0]);
   const map = await closing.sortedMap(here.name);
-  const [hits, sessions] = [expressLimit(map), promisifiedStore(map)];
+  const [hits, sessions] = [
+    expressLimit(map, { prefix: 'hits:' }),
+    promisifiedStore(map, { prefix: 'sessions:' }),
+  ];
   const calls = [hits.increment('n'), hits.increment('n'), hits.decrement('n')];
   const saves = [
     sessions.set('s', sessionOf('ann')),
@@ -286,8 +289,8 @@ test('close() completes the writes that were called before it', async (here) => 
   ];
   await Promise.all([...calls, ...saves, closing.close()]);
   await writer.sync();
-  assert.equal(here.get('n'), 1);
-  assert.ok(here.expiresAt('s')! <= Date.now() + HOUR_MS);
+  assert.equal(here.get('hits:n'), 1);
+  assert.ok(here.expiresAt('sessions:s')! <= Date.now() + HOUR_MS);
 });
 
 if (IS_LONG) defineCases(define, () => [writer, attached]);

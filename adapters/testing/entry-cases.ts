@@ -76,26 +76,34 @@ export const entryCases: Cases = {
   },
 
   async 'entries in the layout of earlier releases are found'({ sortedMaps }) {
-    const [map] = await sortedMaps();
+    const mapWith = async (key: unknown, value: unknown, options?: { ttlMs: number }) => {
+      const [map] = await sortedMaps();
+      await map.set(key, value, options);
+      return map;
+    };
     const session = { cookie: { originalMaxAge: null }, user: 'ann' };
-    await map.set('id', JSON.stringify(session), { ttlMs: HOUR_MS });
-    await map.set('10.0.0.1', 4, { ttlMs: HOUR_MS });
-    await map.set('global|10.0.0.1', 6, { ttlMs: HOUR_MS });
-    await map.set(['users', 'a'], '{"value":1}');
-    await map.set(['keyv', 'keyv:a'], '{"value":2}');
-    await map.set('level', Buffer.from('value'));
+    const map = await mapWith('id', JSON.stringify(session), { ttlMs: HOUR_MS });
     for (const sessions of [expressSession.store(map), fastifySession.store(map)]) {
       assert.deepEqual(await promisify(sessions.get).call(sessions, 'id'), session);
     }
-    assert.equal((await expressLimit.store(map).increment('10.0.0.1')).totalHits, 5);
-    const hits = new (fastifyLimit.store(map))({});
+    const counts = expressLimit.store(await mapWith('10.0.0.1', 4, { ttlMs: HOUR_MS }));
+    counts.init({ windowMs: HOUR_MS, limit: 9 });
+    assert.equal((await counts.increment('10.0.0.1')).totalHits, 5);
+    const hits = new (fastifyLimit.store(await mapWith('global|10.0.0.1', 6, { ttlMs: HOUR_MS })))(
+      {},
+    );
+    const cache = await mapWith(['users', 'a'], '{"value":1}');
+    await cache.set(['keyv', 'keyv:a'], '{"value":2}');
     const state = await new Promise((done) => {
       hits.incr('10.0.0.1', (_error, result) => done(result), HOUR_MS, 9);
     });
     assert.deepEqual(state, { current: 7, ttl: HOUR_MS });
-    assert.equal(await new Keyv(keyv.store(map), { namespace: 'users' }).get('a'), 1);
-    assert.equal(await new Keyv5({ store: cacheManager.store(map) }).get('a'), 2);
-    assert.equal(await new TangoLevel(map).get('level'), 'value');
+    assert.equal(await new Keyv(keyv.store(cache), { namespace: 'users' }).get('a'), 1);
+    assert.equal(await new Keyv5({ store: cacheManager.store(cache) }).get('a'), 2);
+    assert.equal(
+      await new TangoLevel(await mapWith('level', Buffer.from('value'))).get('level'),
+      'value',
+    );
   },
 
   async 'rejects an invalid prefix or stale option'({ sortedMaps }) {

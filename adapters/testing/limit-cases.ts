@@ -1,7 +1,7 @@
 /** Test cases for the Express and Fastify rate limiters, each using two views of its map. */
 import assert from 'node:assert/strict';
 import fastifyLimit, { type RateLimitPluginOptions } from '@fastify/rate-limit';
-import express from 'express';
+import express, { type Response } from 'express';
 import { rateLimit } from 'express-rate-limit';
 import fastify, { type FastifyInstance } from 'fastify';
 import type { TangoMap } from '../../index.ts';
@@ -49,7 +49,8 @@ export const limitCases: Cases = {
     maps,
   }) {
     const [map] = await maps();
-    for (const hits of [store(map), store(map, { prefix: 'p:' })]) {
+    const [other] = await maps();
+    for (const hits of [store(other), store(map, { prefix: 'p:' })]) {
       await hits.increment('a');
       for (const method of ['increment', 'decrement', 'resetKey', 'resetAll'] as const) {
         const call = (): void =>
@@ -115,7 +116,7 @@ export const limitCases: Cases = {
     const [map] = await maps();
     const ofFastify = new (fastifyStore(map, { prefix: 'f:' }))({});
     const hits = [
-      (key: unknown) => store(map).increment(key as string),
+      (key: unknown) => store(map, { prefix: 'e:' }).increment(key as string),
       (key: unknown) =>
         new Promise((resolve, reject) => {
           ofFastify.incr(
@@ -134,7 +135,10 @@ export const limitCases: Cases = {
       for (const key of usable) await hit(key);
     }
     const keys = ['7', 'undefined', 'a,1', 'a:b', 'c8', 'c9'];
-    assert.deepEqual([...map.keys()], [...keys, ...keys.map((key) => `f:global|${key}`)]);
+    assert.deepEqual(
+      [...map.keys()],
+      ['e:', 'f:global|'].flatMap((start) => keys.map((key) => start + key)),
+    );
   },
 
   async 'express-rate-limit: resets one key or all keys'({ maps }) {
@@ -166,6 +170,68 @@ export const limitCases: Cases = {
     assert.deepEqual([status, headers.get('retry-after'), codes], [429, '3600', []]);
     await fetch(`${server.url}/shared`);
     assert.deepEqual(codes, ['ERR_ERL_DOUBLE_COUNT']);
+  },
+
+  async 'express-rate-limit: different limits on one map count separately, in any order'({
+    maps,
+    pass,
+  }) {
+    const app = express();
+    const limits = Object.entries({
+      api: { windowMs: 1000, limit: 100 },
+      search: { windowMs: HOUR_MS, limit: 100 },
+      login: { windowMs: HOUR_MS, limit: 3 },
+    });
+    const errors: unknown[] = [];
+    const logger = { error: (error: unknown) => void errors.push(error), warn: () => {} };
+    for (const [thread, map] of (await maps()).entries()) {
+      const limiters = new Map(
+        limits
+          .reverse()
+          .map(([name, limit]) => [name, rateLimit({ ...limit, logger, store: store(map) })]),
+      );
+      const chain = ['api', 'search', 'login'].map((name) => limiters.get(name)!);
+      app.get(`/${thread}`, chain, (_request: unknown, response: Response) => response.end());
+    }
+    using server = await serve(app);
+    const statuses: number[] = [];
+    for (let i = 0; i < 5; i++, pass(1000))
+      statuses.push((await fetch(`${server.url}/${i % 2}`)).status);
+    assert.deepEqual([statuses, errors], [[200, 200, 200, 429, 429], []]);
+  },
+
+  async 'express-rate-limit: a store that two windows use admits no request'({ maps }) {
+    const shared = store((await maps())[0]);
+    const limiter = rateLimit({ windowMs: HOUR_MS, store: shared });
+    // Version 8 of the package would only log the error.
+    assert.throws(() => shared.init({ windowMs: 1 }), { code: 'ERR_INVALID_ARGUMENT' });
+    using server = await serve(express().set('env', 'test').use(limiter));
+    const response = await fetch(server.url);
+    assert.equal(response.status, 500);
+    assert.match(await response.text(), /call store\(map\) once for each limiter/);
+  },
+
+  async 'fastify-rate-limit: a short window does not reset a long window on the same map'({
+    maps,
+    pass,
+  }) {
+    const [map] = await maps();
+    const app = fastify();
+    for (const [name, timeWindow] of Object.entries({ api: 1000, login: HOUR_MS })) {
+      await app.register(async (scope) => {
+        await scope.register(fastifyLimit, { max: 1, timeWindow, store: fastifyStore(map) });
+        scope.get(`/${name}`, async () => '');
+        scope.get(`/group/${name}`, { config: { rateLimit: { groupId: 'g' } } }, async () => '');
+      });
+    }
+    for (const start of ['', '/group']) {
+      const statuses: number[] = [];
+      for (let i = 0; i < 2; i++, pass(1000)) {
+        for (const url of ['/api', '/login'])
+          statuses.push((await app.inject(start + url)).statusCode);
+      }
+      assert.deepEqual(statuses, [200, 200, 200, 429], start);
+    }
   },
 
   async 'fastify-rate-limit: threads share a window, and a ban'({ maps, pass }) {
@@ -264,9 +330,9 @@ export const limitCases: Cases = {
   },
 
   async 'express-rate-limit, fastify-rate-limit: a failure reaches the package'({ tango, maps }) {
-    const [map] = await maps();
-    await tango.drop(map.name);
-    await assert.rejects(store(map).increment('a'), { code: 'ERR_DROPPED' });
+    const [[map], [other]] = [await maps(), await maps()];
+    for (const { name } of [map, other]) await tango.drop(name);
+    await assert.rejects(store(other).increment('a'), { code: 'ERR_DROPPED' });
     assert.match(await (await limited([map], {}))('/'), /^500/);
     assert.match(await (await limited([map], { skipOnError: true }))('/'), /^200/);
   },

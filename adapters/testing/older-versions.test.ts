@@ -75,16 +75,16 @@ const fastifyLimitWithout = (...features: string[]): string =>
 testCases(
   { '@fastify/rate-limit': 'fastify-rate-limit-9', ...FASTIFY_4 },
   fastifyLimitWithout('refunded', 'exponentialBackoff', 'may be a function'),
-  8,
+  9,
 );
 testCases(
   { '@fastify/rate-limit': 'fastify-rate-limit-10.0' },
   fastifyLimitWithout('refunded', 'exponentialBackoff'),
-  9,
+  10,
 );
-testCases({ '@fastify/rate-limit': 'fastify-rate-limit-10' }, fastifyLimitWithout('refunded'), 10);
+testCases({ '@fastify/rate-limit': 'fastify-rate-limit-10' }, fastifyLimitWithout('refunded'), 11);
 // Version 7 has no `logger` option, which the case for double counts needs.
-testCases({ 'express-rate-limit': 'express-rate-limit-7' }, '^express-rate-limit(?!.*twice)', 9);
+testCases({ 'express-rate-limit': 'express-rate-limit-7' }, '^express-rate-limit(?!.*twice)', 11);
 
 testProgram('fastify-session', { '@fastify/session': 'fastify-session-10', ...FASTIFY_4 });
 testProgram('fastify-session', { '@fastify/session': 'fastify-session-11.1' });

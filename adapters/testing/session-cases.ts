@@ -81,6 +81,57 @@ export const sessionCases: Cases = {
     }
   },
 
+  async 'express-session: a request in progress cannot undo destroy() or regenerate()'({ maps }) {
+    const app = express();
+    let meanwhile: (id: string) => Promise<unknown>;
+    const views = await maps();
+    for (const [i, map] of views.entries()) {
+      const sessions = expressSession({ ...OPTIONS, resave: true, store: store(map) });
+      app.get(`/${i}/slow/:first`, sessions, async (request, response) => {
+        await act(request, request.params.first as Action);
+        await meanwhile(request.sessionID);
+        response.send(await act(request, 'count'));
+      });
+      app.get(`/${i}/:action`, sessions, async (request, response) => {
+        response.send(await act(request, request.params.action as Action));
+      });
+    }
+    using server = await serve(app);
+    const get = (path: string, cookie = '') => fetch(server.url + path, { headers: { cookie } });
+    const textOf = async (path: string, cookie: string) => (await get(path, cookie)).text();
+    for (const first of ['look', 'save', 'reload']) {
+      for (const [action, visits] of Object.entries({
+        count: '2',
+        destroy: '0',
+        regenerate: '0',
+      })) {
+        const login = await get('/1/count');
+        const [cookie] = String(login.headers.get('set-cookie')).split(';');
+        await login.text();
+        meanwhile = () => textOf(`/1/${action}`, cookie);
+        assert.equal(await textOf(`/0/slow/${first}`, cookie), '2');
+        assert.equal(await textOf('/1/look', cookie), visits, `${first}, ${action}`);
+      }
+    }
+    // The request creates the session itself.
+    const other = promisifiedStore(views[1]);
+    await other.clear();
+    meanwhile = (id) => other.destroy(id);
+    assert.deepEqual([await textOf('/0/slow/save', ''), await other.length()], ['1', 0]);
+  },
+
+  async 'express-session: only an object that was not loaded creates a session'({ maps }) {
+    const [one, other] = (await maps()).map((map) => promisifiedStore(map));
+    const fresh = sessionOf('ann');
+    await one.set('a', fresh);
+    const loaded = (await one.get('a'))!;
+    await other.destroy('a');
+    await Promise.all([one.set('a', loaded), one.set('copy', loaded)]);
+    assert.deepEqual(Object.keys((await other.all())!), ['copy']);
+    await one.set('a', fresh);
+    assert.equal(await other.length(), 2);
+  },
+
   async 'fastify-session: compareAndSet is atomic, and needs a live session'(setting) {
     const views = await setting.maps();
     const stores = views.map((map) => fastifyStore(map, { prefix: 'p:' }));
@@ -195,9 +246,12 @@ export const sessionCases: Cases = {
     maps,
   }) {
     const [map] = await maps();
-    const [sessions, forFastify] = [store(map, { prefix: 'p:' }), fastifyStore(map)];
+    const [sessions, forFastify] = [
+      store(map, { prefix: 'p:' }),
+      fastifyStore(map, { prefix: 'p:' }),
+    ];
     await promisify(sessions.set.bind(sessions))('a', sessionOf('ann'));
-    await map.set('damaged', '{');
+    await map.set('p:damaged', '{');
     let callbacks = 0;
     const done = (): void => void callbacks++;
     for (const call of [
@@ -206,12 +260,12 @@ export const sessionCases: Cases = {
       () => sessions.destroy('a', done),
       () => sessions.clear(done),
       () => forFastify.set('b', sessionOf('bob') as never, done),
-      () => forFastify.compareAndSet('p:a', 'p:a', sessionOf('bob') as never, done),
+      () => forFastify.compareAndSet('a', 'a', sessionOf('bob') as never, done),
       () => forFastify.destroy('damaged', done),
     ]) {
       await assert.rejects(tango.transact(call, { readOnly: true }), /read-only/, String(call));
     }
-    for (const reader of [store(map), forFastify]) {
+    for (const reader of [sessions, forFastify]) {
       await assert.rejects(
         tango.transact(() => reader.get('damaged', done)),
         SyntaxError,

@@ -28,6 +28,10 @@ for (const place of IS_LONG ? PLACES : ON_DISK) {
     assert.equal(seen.has('a'), true);
     calls.push(sessions.touch('a', sessionOf('ann', HOUR_MS)));
     assert.ok(seen.expiresAt('a')! <= Date.now() + HOUR_MS);
+    const loaded = Object.assign((await sessions.get('a'))!, { user: 'bob' });
+    work(5);
+    calls.push(sessions.set('a', loaded));
+    assert.match(String(seen.get('a')), /bob/);
     calls.push(sessions.destroy('a'));
     assert.equal(seen.has('a'), false);
     await Promise.all(calls);

@@ -43,6 +43,10 @@ const PROGRAMS = {
     assert.equal(map.size, 1);
     await cache.clear();
     assert.equal(map.size, 0);
+    await tango.drop(map.name);
+    // Version 6.1 does not await the writes of mset().
+    const writes = [cache.set('a', 1), cache.del('a'), cache.clear()];
+    await Promise.all(writes.map((write) => assert.rejects(write, { code: 'ERR_DROPPED' })));
   },
 
   async 'fastify-session'(map) {
@@ -55,13 +59,14 @@ const PROGRAMS = {
         .register(import('@fastify/cookie'))
         .register(import('@fastify/session'), { ...options, store: store(map) })
         .get('/visit', async ({ session }) => (session.visits = (session.visits ?? 0) + 1))
+        .get('/slow', ({ headers }) => other.inject({ url: '/logout', headers }).then(() => ''))
         .get('/logout', ({ session }) => session.destroy().then(() => '')),
     );
     const headers = { cookie: (await one.inject('/visit')).headers['set-cookie'].split(';')[0] };
     assertExpiresInAnHour(map, [...map.keys()][0]);
     assert.equal((await other.inject({ url: '/visit', headers })).body, '2');
-    await one.inject({ url: '/logout', headers });
-    assert.equal(map.size, 0);
+    await one.inject({ url: '/slow', headers });
+    assert.equal(map.size, 0, 'a request in progress does not undo the logout');
     assert.equal((await other.inject({ url: '/visit', headers })).body, '1');
   },
 
