@@ -34,6 +34,11 @@ export function unwrapMoved(wrapper: unknown): Moved | undefined {
   return { value: Reflect.get(wrapper, keys.value), transfer };
 }
 
+/** Returns a copy that can be posted in place of `moved`, whose transferred objects become detached. */
+export function cloneMoved(moved: Moved): Moved {
+  return structuredClone(moved, { transfer: moved.transfer as never });
+}
+
 /** Wraps a message so that piscina transfers the listed objects when it posts the message. */
 export function wrapMoved({ value, transfer }: Moved): unknown {
   const { Piscina } = requirePackage('piscina', 'dist/main.js') as typeof import('piscina');

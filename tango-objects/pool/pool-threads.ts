@@ -3,12 +3,13 @@
 import type { Piscina } from 'piscina';
 import { Conditions } from '../../actors/conditions.ts';
 import { requirePackage, threadEntry } from '../../actors/start-thread.ts';
-import { abortedError, invalid } from '../../common/arguments.ts';
+import { abortedError } from '../../common/arguments.ts';
 import { isError } from '../../common/sandbox.ts';
 import { stackOf, TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { wakeAfter, whenAborted } from '../../runtime/log/abort.ts';
 import type { TangoHandle } from '../../runtime/tango-handle.ts';
 import { inRootContext, queueMicrotask } from '../../shared-memory/real-time.ts';
+import { errorText } from '../jobs/state/job-failure.ts';
 import type { TransferListItem } from './moved-values.ts';
 import type { CheckedPool } from './pool-options.ts';
 import type { LoadedMessage, PoolThreadData, TaskCall, TaskOutcome } from './task-call.ts';
@@ -93,11 +94,14 @@ export class PoolThreads {
       this.exits++;
       if (this.#hasOrphanedTasks) this.#lastError = error;
       else
-        process.emitWarning(`a pool thread exited with an uncaught error: ${error}`, {
-          type: 'TangoPoolWarning',
-          code: 'TANGO_POOL_THREAD_EXITED',
-          detail: stackOf(Object(error)),
-        });
+        process.emitWarning(
+          `a pool thread exited with an uncaught error: ${describeUncaught(error)}`,
+          {
+            type: 'TangoPoolWarning',
+            code: 'TANGO_POOL_THREAD_EXITED',
+            detail: stackOf(Object(error)),
+          },
+        );
     });
   }
 
@@ -107,9 +111,8 @@ export class PoolThreads {
   }
 
   /**
-   * Runs a task. Rejects with ERR_ABORTED if `signal` is aborted, ERR_ACTOR_EXITED if the thread died,
-   * ERR_CLOSED after end(), or ERR_INVALID_ARGUMENT if the input cannot be posted. It rejects only once the
-   * task can have no more effects.
+   * Runs a task. Rejects with ERR_ABORTED if `signal` is aborted, ERR_ACTOR_EXITED if the thread died, or
+   * ERR_CLOSED after end(). It rejects only once the task can have no more effects.
    */
   async run(
     call: TaskCall,
@@ -130,10 +133,13 @@ export class PoolThreads {
       // piscina takes an array, but infers its type from the wrong overload of postMessage().
       const options = { transferList: [...transferList] as never, signal: stop.signal };
       const task = { ...call, [this.#placementSymbol]: placement };
-      const outcome = (await inRootContext(() => this.#piscina.run(task, options))) as TaskOutcome;
+      const outcome = (await inRootContext(() => this.#piscina.run(task, options))) as
+        | TaskOutcome
+        | undefined;
+      // piscina takes an uncaught null for success.
+      if (!outcome) throw null;
       if (!signal?.aborted) return outcome;
     } catch (cause) {
-      if (isPostMessageError(cause)) throw invalidInput(call, cause);
       throw withUnknownOutcome(await this.#taskError(call, stop.signal, cause));
     } finally {
       this.#tasks.delete(stop);
@@ -154,7 +160,7 @@ export class PoolThreads {
     // Node forwards the properties of an uncaught error, but not its class.
     const isTangoError = isError(cause) && cause.name === 'TangoError';
     const details = { cause: isTangoError ? TangoError.from(cause) : cause };
-    return new TangoError('ERR_ACTOR_EXITED', `${text}: ${cause}`, details);
+    return new TangoError('ERR_ACTOR_EXITED', `${text}: ${describeUncaught(cause)}`, details);
   }
 
   /** Terminates all threads, even busy threads. Resolves once they have exited. */
@@ -245,11 +251,17 @@ export class PoolThreads {
   #failOrphanedTasks(): void {
     if (!this.#hasOrphanedTasks) return;
     const cause = this.#lastError;
-    const reason = cause === undefined ? '' : `: ${cause}`;
+    const reason = cause === undefined ? '' : `: ${describeUncaught(cause)}`;
     const text = `the thread exited before it was ready for a task${reason}`;
     const error = new TangoError('ERR_ACTOR_EXITED', text, { cause });
     for (const stop of this.#tasks.keys()) stop.abort(error);
   }
+}
+
+/** Describes any value. Node forwards a DOMException without its name and message, but with its stack. */
+function describeUncaught(value: unknown): string {
+  const stack = isError(value) && value.message === '' ? stackOf(value) : undefined;
+  return stack?.split('\n')[0] ?? errorText(value);
 }
 
 export function closedError(): TangoError {
@@ -261,26 +273,4 @@ export function closedError(): TangoError {
  */
 function isCausedByAbort(error: unknown, signal: AbortSignal): boolean {
   return signal.aborted && isError(error) && error.cause === signal.reason;
-}
-
-const TRANSFER_ERRORS: ReadonlySet<unknown> = new Set([
-  'ERR_INVALID_TRANSFER_OBJECT',
-  'ERR_MISSING_TRANSFERABLE_IN_TRANSFER_LIST',
-]);
-
-/**
- * Returns true if postMessage failed in this thread. An error from another thread is never a DOMException.
- */
-function isPostMessageError(error: unknown): boolean {
-  const { code } = (error ?? {}) as { code?: unknown };
-  return error instanceof DOMException || TRANSFER_ERRORS.has(code);
-}
-
-function invalidInput({ task, input }: TaskCall, cause: unknown): TangoError {
-  const error = invalid(
-    'input',
-    input,
-    `cloneable, with any transferred objects in transferList, for the task ${task}`,
-  );
-  return new TangoError('ERR_INVALID_ARGUMENT', `${error.message}: ${cause}`, { cause });
 }

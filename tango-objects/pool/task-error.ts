@@ -4,64 +4,99 @@
  * other properties.
  */
 
+import { types } from 'node:util';
 import { show } from '../../common/arguments.ts';
 import { type PlainTangoError, stackOf, TangoError } from '../../common/tango-error.ts';
+import { errorText } from '../jobs/state/job-failure.ts';
 
-export type PlainError =
-  | { readonly kind: 'tango'; readonly plain: PlainTangoError; readonly cause?: PlainError }
+/** A thrown value, followed by the values that are nested in it. The list is flat, so depth has no limit. */
+export type PlainError = readonly PlainPart[];
+
+/** The properties of an error that hold other errors, as indexes into the PlainError. */
+type Links = Readonly<Partial<Record<(typeof LINKS)[number], number>>>;
+
+type PlainPart =
+  | { readonly kind: 'tango'; readonly plain: PlainTangoError; readonly links: Links }
   | {
       readonly kind: 'error';
       readonly name: string;
       readonly message: string;
       readonly stack: string | undefined;
-      readonly cause?: PlainError;
-      /** The errors of an AggregateError. */
-      readonly errors?: readonly PlainError[];
+      readonly links: Links;
+      /** The errors of an AggregateError, as indexes. */
+      readonly errors: readonly number[] | undefined;
       /** The error's own enumerable properties, such as `code`. */
       readonly fields: Readonly<Record<string, unknown>>;
     }
   | { readonly kind: 'value'; readonly value: unknown };
 
-/** The depth limit for causes, which may form a cycle. */
-const CAUSE_DEPTH_MAX = 8;
+/** A SuppressedError, from a disposal that has failed, has `error` and `suppressed`. */
+const LINKS = ['cause', 'error', 'suppressed'] as const;
+/** The properties that PlainPart stores separately from `fields`. */
+const STANDARD_FIELDS = ['name', 'message', 'stack', 'cause', 'errors'];
+/** Ends a chain of causes that a getter extends forever. */
+const PARTS_MAX = 100_000;
+/** The main thread has a smaller stack than a worker, and cannot receive a value of about 3,000 levels. */
+const DEPTH_MAX = 1000;
 
-/** Converts any thrown value to data that can be cloned. */
-export function plainError(thrown: unknown, depth = 0): PlainError {
-  if (!(thrown instanceof Error) || depth > CAUSE_DEPTH_MAX) {
-    return { kind: 'value', value: toCloneable(thrown) };
+/** Converts any thrown value to data that can be cloned. Never throws. */
+export function plainError(thrown: unknown): PlainError {
+  const indexes = new Map<unknown, number>([[thrown, 0]]);
+  const indexOf = (value: unknown): number => indexes.getOrInsert(value, indexes.size);
+  const parts: PlainPart[] = [];
+  // The iterator also visits the values that plainPart() adds.
+  for (const value of indexes.keys()) {
+    try {
+      parts.push(
+        parts.length < PARTS_MAX ? plainPart(value, indexOf) : { kind: 'value', value: '…' },
+      );
+    } catch {
+      // A getter or a proxy has thrown.
+      parts.push({ kind: 'value', value: simplified(value) });
+    }
   }
-  const cause = thrown.cause === undefined ? {} : { cause: plainError(thrown.cause, depth + 1) };
+  return parts;
+}
+
+function plainPart(thrown: unknown, indexOf: (nested: unknown) => number): PlainPart {
+  if (!(thrown instanceof Error)) return { kind: 'value', value: toCloneable(thrown) };
+  const names = thrown instanceof SuppressedError ? LINKS : LINKS.slice(0, 1);
+  const present = names.filter((name) => Reflect.get(thrown, name) !== undefined);
+  const links = Object.fromEntries(
+    present.map((name) => [name, indexOf(Reflect.get(thrown, name))]),
+  );
   if (thrown instanceof TangoError) {
     const { cause: _cause, key, ...rest } = thrown.toJSON();
     const plain = key === undefined ? rest : { ...rest, key: toCloneable(key) };
-    return { kind: 'tango', plain, ...cause };
+    return { kind: 'tango', plain: structuredClone(plain), links };
   }
-  const { name, message } = thrown;
-  const stack = stackOf(thrown);
-  const aggregated =
-    thrown instanceof AggregateError
-      ? { errors: thrown.errors.map((error: unknown) => plainError(error, depth + 1)) }
-      : {};
-  return { kind: 'error', name, message, stack, ...cause, ...aggregated, fields: fieldsOf(thrown) };
+  const errors = thrown instanceof AggregateError ? thrown.errors.map(indexOf) : undefined;
+  const others = Object.entries(thrown).filter(([name]) => !STANDARD_FIELDS.includes(name));
+  const fields = Object.fromEntries(others.map(([name, value]) => [name, toCloneable(value)]));
+  const [name, message] = [String(thrown.name), String(thrown.message)];
+  return { kind: 'error', name, message, stack: stackOf(thrown), links, errors, fields };
 }
 
-/** The properties that PlainError stores separately from `fields`. */
-const STANDARD_FIELDS: ReadonlySet<string> = new Set([
-  'name',
-  'message',
-  'stack',
-  'cause',
-  'errors',
-]);
-
-function fieldsOf(error: Error): Record<string, unknown> {
-  const fields = Object.entries(error).filter(([name]) => !STANDARD_FIELDS.has(name));
-  return Object.fromEntries(fields.map(([name, value]) => [name, toCloneable(value)]));
+/** Returns an error that only describes a thrown value. */
+export function simplified(thrown: unknown): Error {
+  return new Error(errorText(thrown));
 }
 
-/** Returns the value if it can be cloned, and otherwise a string that describes it. */
+/** Returns the value if another thread can receive it, and otherwise a string that describes it. */
 function toCloneable(value: unknown): unknown {
-  return whyNotCloneable(value) === undefined ? value : show(value);
+  return isTooDeep(value) || whyNotCloneable(value) !== undefined ? show(value) : value;
+}
+
+/** Whether receiving a clone of the value could overflow the stack. It calls no getter or proxy. */
+export function isTooDeep(value: unknown, depth = 0, seen = new Set<unknown>()): boolean {
+  if (typeof value !== 'object' || value === null || seen.has(value)) return false;
+  if (types.isProxy(value) || ArrayBuffer.isView(value)) return false;
+  seen.add(value);
+  const nested = Object.values(Object.getOwnPropertyDescriptors(value)).map((one) => one.value);
+  const entries = types.isMap(value) || types.isSet(value) ? [...value.entries()].flat() : [];
+  return (
+    depth === DEPTH_MAX || nested.concat(entries).some((one) => isTooDeep(one, depth + 1, seen))
+  );
 }
 
 /** Returns the error that cloning the value would throw, or undefined if the value can be cloned. */
@@ -80,19 +115,33 @@ export function whyNotCloneable(value: unknown): unknown {
 const BUILT_IN_ERRORS = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
 
 /** Rebuilds what was thrown in the other thread. */
-export function errorFrom(plain: PlainError): unknown {
-  if (plain.kind === 'value') return plain.value;
-  const options = plain.cause === undefined ? {} : { cause: errorFrom(plain.cause) };
-  if (plain.kind === 'tango') return TangoError.from({ ...plain.plain, ...options });
-  const { name, message, stack, errors, fields } = plain;
+export function errorFrom(parts: PlainError): unknown {
+  const values = parts.map(valueFrom);
+  for (const [i, part] of parts.entries()) {
+    if (part.kind === 'value') continue;
+    const error = values[i] as Error;
+    for (const [name, index] of Object.entries(part.links))
+      defineNonEnumerable(error, name, values[index]);
+    if (part.kind === 'error' && part.errors !== undefined)
+      defineNonEnumerable(
+        error,
+        'errors',
+        part.errors.map((index) => values[index]),
+      );
+  }
+  return values[0];
+}
+
+function valueFrom(part: PlainPart): unknown {
+  if (part.kind === 'value') return part.value;
+  if (part.kind === 'tango') return TangoError.from(part.plain);
+  const { name, message, stack, errors, fields } = part;
   const Class = BUILT_IN_ERRORS.find((builtIn) => builtIn.name === name) ?? Error;
-  const error =
-    errors === undefined
-      ? new Class(message, options)
-      : new AggregateError(errors.map(errorFrom), message, options);
+  let error = errors === undefined ? new Class(message) : new AggregateError([], message);
+  if (name === 'SuppressedError') error = new SuppressedError(undefined, undefined, message);
   if (error.name !== name) defineNonEnumerable(error, 'name', name);
-  defineNonEnumerable(error, 'stack', stack);
-  return Object.assign(error, fields);
+  defineNonEnumerable(error, 'stack', stack ?? `${name}: ${message}`);
+  return Object.defineProperties(error, Object.getOwnPropertyDescriptors(fields));
 }
 
 /** Defines a non-enumerable property, like the built-in properties of an error. */

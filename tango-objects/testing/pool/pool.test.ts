@@ -407,4 +407,16 @@ pools('transfers an input or a result that is wrapped in move()', async () => {
   assert.is(pool.stats().exits, 0);
 });
 
+pools('sends an input as it was during the call, also if the task has to wait', async () => {
+  const { pool } = await openPool({ maxThreads: 1, maxQueue: 3 });
+  const batch = [0];
+  const results = [1, 2, 3].map((n) => pool.run('same', batch.fill(n)));
+  const [moved, rejected] = [Uint8Array.of(7), Uint8Array.of(8)];
+  results.push(pool.run('same', moved, { transferList: [moved.buffer] }));
+  const full = codeOf(pool.run('same', rejected, { transferList: [rejected.buffer] }));
+  batch.length = 0;
+  assert.equal([moved.length, rejected.length, await full], [0, 1, 'ERR_QUEUE_FULL']);
+  assert.equal(await Promise.all(results), [[1], [2], [3], Uint8Array.of(7)]);
+});
+
 pools.run();
