@@ -73,11 +73,11 @@ export interface DashboardOptions {
 export interface Dashboard extends AsyncDisposable {
   /**
    * The dashboard's address, for a browser on this machine or for `tangolog top`. The page shows
-   * statistics and the names of objects and locks, and every user of the machine can open it.
+   * statistics and the names of objects, and every user of the machine can open it.
    */
   readonly url: string;
   /**
-   * The address of the same dashboard with your data: map entries and individual jobs. It contains a
+   * The address of the same dashboard with your data: map entries, jobs and lock names. It contains a
    * random secret that is new for each dashboard, so treat it as a password and do not log it. The
    * property is not enumerable, so printing the dashboard object does not reveal it.
    */

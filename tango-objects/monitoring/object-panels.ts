@@ -1,6 +1,6 @@
 /**
- * Renders the dashboard panels for objects, locks and jobs. They include keys, values and errors only if
- * `showsData` is true.
+ * Renders the dashboard panels for objects, locks and jobs. They include keys, values, errors and
+ * the names of locks only if `showsData` is true.
  */
 import type { LogMemory } from '../../actors/log-memory.ts';
 import { grouped, humanise } from '../../common/text/numbers.ts';
@@ -23,7 +23,7 @@ const LATE_MS = 1000;
 export function objectPanels(survey: Survey, client: LogClient, showsData: boolean): ObjectPanels {
   return {
     objects: objectsPanel(survey, client, showsData).text,
-    locks: locksPanel(survey, client.memory).text,
+    locks: locksPanel(survey, client.memory, showsData).text,
     jobs: jobsPanel(survey, showsData).text,
   };
 }
@@ -52,7 +52,7 @@ function objectsPanel({ objects, used }: Survey, client: LogClient, showsData: b
     objects.hasMore ? 'Only the busiest and largest objects are shown.' : '',
     showsData
       ? ''
-      : 'To see map entries and jobs, open the dataUrl that tango.dashboard() returns.',
+      : 'To see map entries, jobs and the names of locks, open the dataUrl that tango.dashboard() returns.',
   ];
   return html`<table class="named"><thead><tr><th>object</th><th>elements</th><th>bytes</th>
 <th>changes/s</th></tr></thead><tbody>${rows}</tbody></table>${note(notes.join(' '))}`;
@@ -64,14 +64,14 @@ function limitSource({ memory, space }: LogClient): string {
   return Number.isFinite(memory.usage.limit()) ? "The log's size limit" : 'A log in memory';
 }
 
-function locksPanel({ locks }: Survey, memory: LogMemory): Html {
+function locksPanel({ locks }: Survey, memory: LogMemory, showsData: boolean): Html {
   if (locks.rows.length === 0) return note('No lock is held.');
   const rows = locks.rows.map(({ name, holders, waiting }) => {
     const listed = holders.slice(0, HOLDERS_MAX).map(({ writer, token }) => {
       return html`<div>${threadOf(memory, writer)} <small>token ${token}</small></div>`;
     });
     const others = holders.length - listed.length;
-    return html`<tr><td><bdi>${formatText(name)}</bdi></td>
+    return html`<tr><td><bdi>${showsData ? formatText(name) : '(hidden)'}</bdi></td>
 <td>${listed}${others === 0 ? '' : `and ${grouped(others)} more`}</td>
 <td>${grouped(waiting)}</td></tr>`;
   });

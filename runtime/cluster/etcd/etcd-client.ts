@@ -213,7 +213,11 @@ export class EtcdClient {
     const text = failure.message.includes('endpoint=')
       ? failure.message
       : `${failure.message}: endpoint=${endpoint.url}`;
-    return new EtcdFailure(outcome, text, failure.cause, failure.status);
+    const remedy =
+      endpoint.isTlsImplied && outcome === 'unsent'
+        ? '; a password is sent only with TLS, so if etcd has no TLS, write the endpoint as http://host:port'
+        : '';
+    return new EtcdFailure(outcome, text + remedy, failure.cause, failure.status);
   }
 }
 

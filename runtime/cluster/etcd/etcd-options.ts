@@ -11,8 +11,8 @@ import { TangoError } from '../../../common/tango-error.ts';
 export interface EtcdOptions {
   /**
    * The addresses of 1 to 64 members of the cluster, as `host:port` or as URLs. An `https://` URL uses TLS,
-   * and so does `host:port` if `ca` or `cert` is given. If a member fails, another listed member is tried,
-   * so list all of them. etcd's non-voting members (learners) may be included.
+   * and so does `host:port` if `ca`, `cert` or `password` is given. If a member fails, another listed member
+   * is tried, so list all of them. etcd's non-voting members (learners) may be included.
    */
   readonly endpoints: readonly string[];
   /**
@@ -37,7 +37,7 @@ export interface EtcdOptions {
    * read and write the prefix. Requires `password`.
    */
   readonly user?: string | undefined;
-  /** The password of `user`. */
+  /** The password of `user`. It is sent without TLS only to an endpoint that starts with `http://`. */
   readonly password?: string | undefined;
   /**
    * How long an operation waits for the cluster before it fails, from 100 to 3,600,000 milliseconds.
@@ -52,6 +52,8 @@ type TlsPems = Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>>;
 export interface Endpoint {
   readonly url: string;
   readonly tls: TlsPems;
+  /** Whether only the password has selected TLS. */
+  readonly isTlsImplied?: boolean;
 }
 
 export interface CheckedEtcdOptions {
@@ -70,26 +72,36 @@ export function checkEtcdOptions(options: EtcdOptions): CheckedEtcdOptions {
   // etcd considers a process dead once its lease expires (see membership.ts). The threads of a process
   // compare that expiry time with monotonicMs(), so they must all have the same clock.
   throwIfDeno('a log in etcd', 'threads in Deno do not share a monotonic clock');
+  checkHasNoPassword(options);
   if (typeof options !== 'object' || options === null) throw invalid('etcd', options, 'an object');
   checkKeys('etcd', options, KEYS);
   const tls = checkTls(options);
+  const login = checkLogin(options);
   return {
-    endpoints: checkEndpoints(options.endpoints, tls),
+    endpoints: checkEndpoints(options.endpoints, tls, login !== undefined),
     prefix: checkPrefix(options.prefix),
-    login: checkLogin(options),
+    login,
     timeoutMs: checkInteger('etcd.timeoutMs', options.timeoutMs ?? 10_000, 100, 3_600_000),
   };
 }
 
-function checkEndpoints(endpoints: unknown, tls: TlsPems): Endpoint[] {
+/** Call it BEFORE any check whose error shows an address. */
+function checkHasNoPassword(addresses: unknown): void {
+  if (![addresses].flat().some((text) => typeof text === 'string' && /[@?#]/.test(text))) return;
+  const text = 'the addresses in etcd.endpoints must not contain a user, a password or a query';
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; pass etcd.user and etcd.password instead`);
+}
+
+function checkEndpoints(endpoints: unknown, tls: TlsPems, hasPassword: boolean): Endpoint[] {
+  checkHasNoPassword(endpoints);
   const isList = Array.isArray(endpoints) && endpoints.length > 0;
   if (!isList || endpoints.length > ENDPOINTS_MAX) {
     throw invalid('etcd.endpoints', endpoints, `an array of 1 to ${ENDPOINTS_MAX} addresses`);
   }
-  return endpoints.map((endpoint: unknown) => checkEndpoint(endpoint, tls));
+  return endpoints.map((endpoint: unknown) => checkEndpoint(endpoint, tls, hasPassword));
 }
 
-function checkEndpoint(endpoint: unknown, tls: TlsPems): Endpoint {
+function checkEndpoint(endpoint: unknown, tls: TlsPems, hasPassword: boolean): Endpoint {
   const hasTls = Object.keys(tls).length > 0;
   const invalidEndpoint = (expected: string): TangoError =>
     invalid('etcd.endpoints', endpoint, expected);
@@ -97,12 +109,12 @@ function checkEndpoint(endpoint: unknown, tls: TlsPems): Endpoint {
   if (typeof endpoint !== 'string') throw invalidEndpoint(format);
   const isUrl = /^https?:\/\//i.test(endpoint);
   if (!isUrl && !/:\d+$/.test(endpoint)) throw invalidEndpoint(format);
-  const text = isUrl ? endpoint : `${hasTls ? 'https' : 'http'}://${endpoint}`;
+  const text = isUrl ? endpoint : `${hasTls || hasPassword ? 'https' : 'http'}://${endpoint}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || `${url.origin}/` !== url.href) throw invalidEndpoint(format);
   const isSecure = url.protocol === 'https:';
   if (hasTls && !isSecure) throw invalidEndpoint('https:// URLs if ca, cert or key is given');
-  return { url: url.origin, tls: isSecure ? tls : {} };
+  return { url: url.origin, tls, isTlsImplied: isSecure && !isUrl && !hasTls };
 }
 
 function checkPrefix(prefix: unknown): string {

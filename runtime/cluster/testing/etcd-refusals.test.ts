@@ -6,12 +6,14 @@ import { readFileSync } from 'node:fs';
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { extname } from 'node:path';
+import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { TangoError } from '../../../common/tango-error.ts';
 import { inLongRun, onlyIf } from '../../../shared-memory/testing/amounts.ts';
 import { errorOf, temporaryDirectory, thrownBy } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
+import { open } from '../../open.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { Status } from '../etcd/etcd-failure.ts';
 import { type Joined, joinCluster } from '../etcd/etcd-log.ts';
@@ -58,6 +60,10 @@ const WRONG: Readonly<Record<string, object>> = {
   'an endpoint without a port': { endpoints: ['localhost'] },
   'an endpoint with a path': { endpoints: ['http://localhost:2379/v3'] },
   'an endpoint of another protocol': { endpoints: ['ftp://localhost:2379'] },
+  'a password in a URL': { endpoints: ['https://me:secret@localhost:2379'] },
+  'a password in an address': { endpoints: ['localhost:1', 'me:secret/@localhost:2379'] },
+  'a password in a query': { endpoints: ['http://localhost:2379?password=secret'] },
+  'a password in a single string': { endpoints: 'me:secret@localhost:2379' },
   'certificates over plain HTTP': { endpoints: ['http://localhost:1'], ca: 'x' },
   'no prefix': { prefix: undefined },
   'an empty prefix': { prefix: '' },
@@ -87,6 +93,31 @@ for (const [name, options] of Object.entries(WRONG)) {
     assert.unreachable('expected a rejection');
   });
 }
+
+rejections('no error shows the password of a URL that replaces the options', async () => {
+  const url = `https://me:${'secret'.repeat(20)}@localhost:2379` as never;
+  for (const options of [url, { etcd: url }, { etcd: { ...RIGHT, timeoutMs: url } }]) {
+    const error = await errorOf(open(options));
+    assert.is(error.code, 'ERR_INVALID_ARGUMENT');
+    assert.not.match(inspect(error), /secret/);
+  }
+});
+
+rejections('a password selects TLS, unless the endpoint says http://', () => {
+  const endpoints = ['a:1', 'http://b:1', 'https://c:1'];
+  const schemes = (login: object): string[] =>
+    checkEtcdOptions({ endpoints, prefix: 'a', ...login }).endpoints.map(({ url }) => url);
+  assert.equal(schemes({}), ['http://a:1', 'http://b:1', 'https://c:1']);
+  assert.equal(schemes({ user: 'me', password: '' }), ['https://a:1', 'http://b:1', 'https://c:1']);
+});
+
+test('says what to write if etcd lacks the TLS that a password needs', async () => {
+  const endpoints = cluster.endpoints.map((endpoint) => endpoint.replace('http://', ''));
+  const login = { user: 'me', password: 'secret', timeoutMs: 1000 };
+  const error = await errorOf(join({ endpoints, prefix: 'a', ...login }));
+  assert.is(error.code, 'ERR_CLUSTER');
+  assert.match(error.message, 'write the endpoint as http://host:port');
+});
 
 async function listening(server: http.Server): Promise<string> {
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', () => resolve()));
@@ -270,8 +301,8 @@ inLongRun(test)('append results match the log when etcd reaches its quota', asyn
 });
 
 test('a connected process logs in and continues when authentication is enabled', async () => {
-  const open = await EtcdCluster.start({ flags: ['--bcrypt-cost', '4'] });
-  const { endpoints } = open;
+  const unguarded = await EtcdCluster.start({ flags: ['--bcrypt-cost', '4'] });
+  const endpoints = unguarded.endpoints.map((one) => one.replace(/^(http:\/\/)?/, 'http://'));
   const etcd = { endpoints, prefix: 'mine', user: 'me', password: 'secret' };
   const { log, seen } = await opened({ open: () => openIn(etcd) });
   await appendText(log, 'a');
@@ -282,7 +313,7 @@ test('a connected process logs in and continues when authentication is enabled',
   await log.trim(1);
   assert.equal([await log.sync(), seen.base, seen.lapses, seen.violations], [2, 1, 0, []]);
   await log.close();
-  await open.stop();
+  await unguarded.stop();
 });
 
 inLongRun(test)(

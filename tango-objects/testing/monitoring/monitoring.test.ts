@@ -365,11 +365,11 @@ testAllBackends(
     const holder = cluster ? `process ${cluster.process}` : `thread ${thread}`;
     await waitUntilShown(
       url,
-      new RegExp(`users map 1 \\d+ B .* mail 1 0 1 .* leader ${holder} token 1 1 `),
+      new RegExp(`users map 1 \\d+ B .* mail 1 0 1 .* .hidden. ${holder} token 1 1 `),
     );
     await waitUntilShown(
       dataUrl,
-      /private key failed, attempt 2 \S+private data\S+ Error: refused .* due 2/,
+      /private key failed, attempt 2 \S+private data\S+ Error: refused .* due 2.* leader /,
     );
     await hold.release();
     await (await next).release();
@@ -401,13 +401,13 @@ cases('changes are counted by object, including transactions and multi-part chan
 cases('the dashboard shows data only at its secret URL, and escapes markup', async () => {
   const tango = await logs.open();
   await (await tango.map(MARKUP)).set(`private ${MARKUP}`, { [MARKUP]: `\u202e${MARKUP}` });
-  await (await tango.lock(MARKUP)).acquire();
+  await (await tango.lock(`private lock ${MARKUP}`)).acquire();
   await failJob(tango, new Error(`private ${MARKUP}`));
   const dashboard = await tango.dashboard();
   const { url, dataUrl } = dashboard;
   const secret = dataUrl.slice(url.length, -1);
   const entries = `entries?${new URLSearchParams({ map: MARKUP, find: MARKUP })}`;
-  await waitUntilShown(dataUrl, /private key/);
+  await waitUntilShown(dataUrl, /private key.*private lock/);
   for (const path of ['', 'events', entries]) {
     const { text } = await fetched(`${dataUrl}${path}`);
     assert.match(text, 'private &quot;&gt;&lt;img src=x&gt;&amp;');
