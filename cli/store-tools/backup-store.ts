@@ -19,7 +19,7 @@ export async function backUpStore(
   report?: ReportProgress,
 ): Promise<StoreContents> {
   using store = new ReadOnlyStore(directory, { onRead: reportReads(report) });
-  const ownership = ownershipOfCopy(join(directory, STORE_NAME));
+  const ownership = ownershipOfCopy(join(directory, STORE_NAME), to);
   const copy = async (file: OpenFile) => store.copyTo(file);
   const { source } = await writeNewStore(to, copy, ownership, directory);
   // In an open store, an incomplete last batch is a write in progress.

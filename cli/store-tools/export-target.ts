@@ -15,6 +15,7 @@ import {
   copyOwnership,
   type Ownership,
   ownershipOfCopy,
+  ownershipOfReplaced,
   PRIVATE_MODE,
 } from '../../runtime/store/files/file-ownership.ts';
 import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
@@ -60,10 +61,10 @@ export function exportTarget(directory: string, file?: string, isZipped = false)
     : (produce) => toDescriptor(descriptor, file, (write) => withGzip(isGzip, produce, write));
 }
 
-/** A file that is replaced passes on its ownership. A new file is no more readable than the store's file. */
+/** A file that is replaced passes on its owner. No export is more readable than the store's file. */
 function ownershipOfExport(path: string, log: string): Ownership | undefined {
-  if (existsSync(path)) return statSync(path);
-  return existsSync(log) ? ownershipOfCopy(log) : undefined;
+  const copy = ownershipOfCopy(log, path);
+  return existsSync(path) ? ownershipOfReplaced(statSync(path), copy) : copy;
 }
 
 /** Returns the message of a system error without the system call and path. */
@@ -155,7 +156,7 @@ async function toFile<T>(
   produce: Producer<T>,
   ownership?: Ownership,
 ): Promise<T> {
-  const file = await open(path, 'w', ownership && PRIVATE_MODE).catch(failure(name, UsageError));
+  const file = await open(path, 'w', PRIVATE_MODE).catch(failure(name, UsageError));
   try {
     if (ownership !== undefined) copyOwnership(file.fd, ownership);
     const result = await produce((piece) => file.appendFile(piece).catch(failure(name)));

@@ -1,10 +1,12 @@
 /** `tangolog shell`: a Node REPL in which `tango` is the log of an existing store. */
+
 import { createInterface, type Key } from 'node:readline';
 import { type REPLServer, start } from 'node:repl';
 import { PassThrough } from 'node:stream';
 import { interruptible, SIGNALS } from '../../common/interrupts.ts';
 // Use the package's bundle, from which the application's custom classes import their base class.
 import { open } from '../../index.ts';
+import { canShare } from '../../runtime/store/files/network-file-systems.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 
 /** Without `useGlobal`, the REPL has its own `Map` and `Date`, which fail tangolog's `instanceof` tests. */
@@ -20,7 +22,12 @@ export async function runShell(directory: string, readOnly: boolean): Promise<bo
   new ReadOnlyStore(directory)[Symbol.dispose]();
   // A store does not record `historyBytes` or `compaction`, so any automatic trim could remove history that
   // the application retains. The store supplies the sizes.
-  await using tango = await open({ directory, readOnly, processes: true, compaction: false });
+  await using tango = await open({
+    directory,
+    readOnly,
+    processes: canShare(directory),
+    compaction: false,
+  });
   Object.assign(globalThis, { tango });
   const mode = readOnly
     ? 'It is read-only, and does not show later changes'

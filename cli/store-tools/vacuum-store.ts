@@ -1,7 +1,9 @@
 /** `tangolog vacuum`: calls `tango.vacuum()` on an existing store. */
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
+import { canShare } from '../../runtime/store/files/network-file-systems.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 import { open } from '../../tango-objects/tango.ts';
 
@@ -20,7 +22,7 @@ export async function vacuumStore(directory: string): Promise<Vacuumed> {
   const fileBytes = (): number => statSync(join(directory, STORE_NAME)).size;
   const bytesBefore = fileBytes();
   // An automatic trim could remove entries of `log.append` before the vacuum refuses to.
-  await using tango = await open({ directory, processes: true, compaction: false });
+  await using tango = await open({ directory, processes: canShare(directory), compaction: false });
   const { skipped } = await tango.vacuum();
   await tango.close();
   return { bytesBefore, bytes: fileBytes(), skipped };

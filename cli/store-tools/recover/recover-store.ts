@@ -43,7 +43,12 @@ export async function recoverStore(
       status !== 'complete' || !isHidden({ name, type });
     return { ...salvaged, objects: salvaged.objects?.filter(isListed) ?? objects };
   };
-  return await writeNewStore(to, write, ownershipOfCopy(join(directory, STORE_NAME)), directory);
+  return await writeNewStore(
+    to,
+    write,
+    ownershipOfCopy(join(directory, STORE_NAME), to),
+    directory,
+  );
 }
 
 /** Calls salvage() for the store in `directory`. */

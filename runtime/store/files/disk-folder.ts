@@ -7,7 +7,12 @@ import { dirname, join } from 'node:path';
 import { assert } from '../../../shared-memory/assert.ts';
 import { closedError } from '../../log/open-state.ts';
 import { retryWhileBusy } from './busy-files.ts';
-import { copyOwnership, type Ownership, PRIVATE_MODE } from './file-ownership.ts';
+import {
+  copyOwnership,
+  type Ownership,
+  PRIVATE_FOLDER_MODE,
+  PRIVATE_MODE,
+} from './file-ownership.ts';
 import {
   type Folder,
   type OpenFile,
@@ -53,7 +58,7 @@ export class DiskFolder implements Folder {
 
   /**
    * If the folder has no store, the folder may be new, so its own path is made durable first.
-   * @param ownership Defaults to the ownership of the folder's store, if there is one.
+   * @param ownership Defaults to the ownership of the folder's store. Without a store, the file is private.
    */
   create(name: string, ownership?: Ownership): OpenFile {
     const store = unlessMissing(() => fs.statSync(join(this.#path, STORE_NAME)));
@@ -61,8 +66,7 @@ export class DiskFolder implements Folder {
     // Unlink instead of truncating, which would follow symlinks and affect others that have the file open.
     this.remove(name);
     const wanted = ownership ?? store;
-    const mode = wanted === undefined ? 0o666 : PRIVATE_MODE;
-    const file = retryWhileBusy(() => this.#open(name, 'wx+', mode), this.#platform);
+    const file = retryWhileBusy(() => this.#open(name, 'wx+', PRIVATE_MODE), this.#platform);
     try {
       if (wanted !== undefined) copyOwnership(file.descriptor, wanted);
     } catch (error) {
@@ -291,8 +295,8 @@ export function modifiedMs(path: string): number {
 }
 
 /**
- * Creates a directory and its parents, and returns the outermost one created. Node's recursive mkdir is not
- * used because it hangs where directories cannot be created, as in `/proc`.
+ * Creates a private directory and its parents, and returns the outermost one created. Node's recursive mkdir
+ * is not used because it hangs where directories cannot be created, as in `/proc`.
  */
 export function makeFolder(path: string): string | undefined {
   const exists = (): boolean => unlessMissing(() => fs.statSync(path))?.isDirectory() === true;
@@ -300,7 +304,7 @@ export function makeFolder(path: string): string | undefined {
   const parent = dirname(path);
   const outermost = parent === path ? undefined : makeFolder(parent);
   try {
-    fs.mkdirSync(path);
+    fs.mkdirSync(path, PRIVATE_FOLDER_MODE);
   } catch (error) {
     // Another process may have created it concurrently.
     if (exists()) return outermost;

@@ -16,7 +16,7 @@ import {
   unlinkSync,
 } from 'node:fs';
 import { codeOf, unlessMissing } from './disk-folder.ts';
-import { copyOwnership, type Ownership } from './file-ownership.ts';
+import { copyOwnership, type Ownership, PRIVATE_FOLDER_MODE } from './file-ownership.ts';
 
 // Windows lacks the last three flags.
 const { O_RDONLY, O_RDWR, O_CREAT, O_DIRECTORY = 0, O_NOFOLLOW = 0, O_NONBLOCK = 0 } = constants;
@@ -24,7 +24,7 @@ const { O_RDONLY, O_RDWR, O_CREAT, O_DIRECTORY = 0, O_NOFOLLOW = 0, O_NONBLOCK =
 export const READ_FLAGS = O_RDONLY | O_NOFOLLOW | O_NONBLOCK;
 /** Without O_APPEND, because Windows cannot truncate a file that was opened for appending. */
 export const WRITE_FLAGS = O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK;
-const [READ_BITS, WRITE_BITS, OWNER_BITS] = [0o444, 0o222, 0o700];
+const [READ_BITS, WRITE_BITS] = [0o444, 0o222];
 
 /** Removes a file that could not be opened with WRITE_FLAGS. Rethrows `error` if that would not help. */
 export function removeUnusable(path: string, error: unknown, platform = process.platform): void {
@@ -52,7 +52,7 @@ export function inFolder<T>(path: string, log: Ownership, use: () => T): T {
   } catch (error) {
     if (!isDenied(error)) throw error;
     // Only the folder's owner can change its mode, and only an empty folder can be removed.
-    if (!succeeds(() => chmodSync(path, OWNER_BITS)) && !succeeds(() => rmdirSync(path)))
+    if (!succeeds(() => chmodSync(path, PRIVATE_FOLDER_MODE)) && !succeeds(() => rmdirSync(path)))
       throw error;
   }
   adoptFolder(path, log);
@@ -73,7 +73,7 @@ export function succeeds(call: () => unknown): boolean {
 function adoptFolder(path: string, { uid, gid, mode }: Ownership): void {
   removeUnlessFolder(path);
   try {
-    mkdirSync(path);
+    mkdirSync(path, PRIVATE_FOLDER_MODE);
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') throw error;
   }

@@ -7,7 +7,13 @@ import * as fs from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { randomHex } from '../../../common/random.ts';
 import { codeOf, UNSYNCABLE_CODES } from '../files/disk-folder.ts';
-import { type Ownership, PRIVATE_MODE, shareWithGroup } from '../files/file-ownership.ts';
+import {
+  type Ownership,
+  PRIVATE_FOLDER_MODE,
+  PRIVATE_MODE,
+  shareFolder,
+  shareWithGroup,
+} from '../files/file-ownership.ts';
 import { BACKUP_FOLDER } from '../locks/store-directory.ts';
 import {
   type BackupFile,
@@ -112,8 +118,9 @@ export class BackupFolder {
   }
 
   /** Creates the folder durably. Without `mayCreateParents`, it fails if the directory has vanished. */
-  async create(mayCreateParents: boolean): Promise<void> {
+  async create(mayCreateParents: boolean, ownership?: Ownership): Promise<void> {
     await makeFolder(this.path, mayCreateParents);
+    if (ownership !== undefined) await this.#watch(shareFolder(this.path, ownership));
     for (let path = this.path; path !== dirname(path); path = dirname(path))
       await this.sync(dirname(path));
   }
@@ -133,7 +140,7 @@ export class BackupFolder {
     fill: (write: Write) => Promise<BackupFile | undefined>,
   ): Promise<BackupFile | undefined> {
     const temporary = join(this.path, `${randomHex()}.tmp`);
-    const handle = await this.#watch(fs.open(temporary, 'wx', ownership ? PRIVATE_MODE : 0o666));
+    const handle = await this.#watch(fs.open(temporary, 'wx', PRIVATE_MODE));
     try {
       if (ownership !== undefined) await shareWithGroup(handle, ownership);
       const file = await fill((bytes) => this.#watch(handle.writeFile(bytes)));
@@ -235,7 +242,9 @@ function isMergeable({ steps, bytes, first, trimMark }: BackupFile): boolean {
 async function makeFolder(path: string, withParents: boolean): Promise<void> {
   if (withParents && !(await fs.stat(dirname(path)).catch(ignoreMissing)) && dirname(path) !== path)
     await makeFolder(dirname(path), true);
-  await fs.mkdir(path).catch((error) => codeOf(error) === 'EEXIST' || Promise.reject(error));
+  await fs
+    .mkdir(path, PRIVATE_FOLDER_MODE)
+    .catch((error) => codeOf(error) === 'EEXIST' || Promise.reject(error));
 }
 
 /** Another writer may remove a file at any time. */

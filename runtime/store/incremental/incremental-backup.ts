@@ -19,8 +19,8 @@ import type { Position } from '../../log/log-entry.ts';
 import { countTrimmed, type Range } from '../../log/position-reader.ts';
 import { pause } from '../../log/procedure.ts';
 import { readPosition } from '../../log/read.ts';
-import { type BackupSource, unlessOvertaken } from '../backup.ts';
-import { type Ownership, ownershipOfCopy } from '../files/file-ownership.ts';
+import { type BackupSource, ownershipOfBackup, unlessOvertaken } from '../backup.ts';
+import type { Ownership } from '../files/file-ownership.ts';
 import { STORE_NAME } from '../files/file-system.ts';
 import { FORMAT, ID_END, type StoreShape, shapeOf } from '../format/store-shape.ts';
 import { directoryError, hasStoreError } from '../locks/store-directory.ts';
@@ -93,12 +93,11 @@ export class IncrementalBackup {
 
   async #step(keepMs: number): Promise<Position> {
     this.#checkSignals();
-    const { sharedFile, capabilities } = this.#log.client.memory;
-    if (capabilities.hasDurableMark) this.#ownership = ownershipOfCopy(sharedFile.descriptor());
+    this.#ownership = ownershipOfBackup(this.#log, this.#path);
     const last = this.#last && (await BackupFolder.list(this.#last.path, this.#context));
     const { folder, parent } =
       (last && (await this.#recognize(last))) ?? (await this.#findTarget());
-    if (folder.files.length === 0) await folder.create(this.#last === undefined);
+    if (folder.files.length === 0) await folder.create(this.#last === undefined, this.#ownership);
     if (parent !== undefined) this.#last = { ...this.#last, path: folder.path, file: parent };
     try {
       const file = await unlessOvertaken(() => this.#tryCopy(folder, parent));

@@ -62,7 +62,7 @@ async function tryRestore(folders: BackupFolder[], to: string | undefined, atMs:
     const remedy = `copy it again, or ${other ?? 'use another backup'}`;
     throw new TangoError('ERR_CORRUPT', `${text}; ${remedy}`);
   }
-  const ownership = ownershipOfCopy(folder.pathOf(state.chain[0]));
+  const ownership = ownershipOfCopy(folder.pathOf(state.chain[0]), to);
   await writeNewStore(to, (file) => writeStore(folder, state, file), ownership);
   const report = `restored the state of ${withAge(state.step.time)} to ${to}`;
   const note = 'note: the next changes are in a missing or damaged file; the backup ends at';

@@ -25,7 +25,7 @@ import { systemMs } from '../../../common/dates.ts';
 import type { LivenessReport } from '../../../shared-memory/process-table.ts';
 import { monotonicMs } from '../../../shared-memory/real-time.ts';
 import { type FileIdentity, isSameFile, unlessMissing } from '../files/disk-folder.ts';
-import type { Ownership } from '../files/file-ownership.ts';
+import { type Ownership, PRIVATE_MODE } from '../files/file-ownership.ts';
 import { STORE_NAME } from '../files/file-system.ts';
 import {
   adoptFile,
@@ -139,7 +139,7 @@ export class ProcessFile {
     this.#path = processFilePath(directory, process);
     this.#process = process;
     this.#seed = Number(BigInt.asUintN(32, file.ino));
-    this.#descriptor = openSync(this.#path, flags);
+    this.#descriptor = openSync(this.#path, flags, PRIVATE_MODE);
   }
 
   /** Opens a process's file for reading, or returns undefined if that fails for any reason. */

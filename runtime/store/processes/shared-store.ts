@@ -10,6 +10,7 @@
  * The last process to close the store records that no further position has been granted. Without that
  * batch, the next process assumes a power loss, and turns the grant window into junk.
  */
+
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LogMemory } from '../../../actors/log-memory.ts';
@@ -24,6 +25,7 @@ import { isDiskFullError } from '../../log/disk-error.ts';
 import type { LogOptions, OpenOptions } from '../../options/open-options.ts';
 import { DiskStore, type Recovered } from '../disk-store.ts';
 import { isFailedSync, isFull, STORE_NAME } from '../files/file-system.ts';
+import { checkCanShare } from '../files/network-file-systems.ts';
 import type { FoundBatch } from '../format/batch.ts';
 import type { StoreFile } from '../format/store-file.ts';
 import { busyError, earlierVersionError } from '../locks/directory-holder.ts';
@@ -73,6 +75,7 @@ export class SharedStore {
 
   /** Creates and locks the directory. Rejects with ERR_LOCKED if the store is open without `processes`. */
   static async open(path: string, options: OpenOptions): Promise<SharedStore> {
+    checkCanShare(path);
     // Find this out BEFORE taking a lock for which other processes wait.
     canMapPages();
     const calledMs = performance.now();

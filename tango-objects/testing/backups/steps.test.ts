@@ -238,10 +238,12 @@ test('two threads can make steps into one directory', async () => {
 test('is as private as the store', async () => {
   const [tango, backup] = [await openIn('disk'), temporaryDirectory()];
   const to = temporaryDirectory();
+  for (const folder of [logs.directory, backup]) fs.chmodSync(folder, 0o750);
   for (const [n, mode] of [0o600, 0o640].entries()) {
     fs.chmodSync(join(logs.directory, 'log'), mode);
     await steps(tango, backup, n);
   }
+  fs.chmodSync(dirname(filesIn(backup)[0]), 0o750);
   await restore(backup, to);
   const modes = [...filesIn(backup), join(to, 'log')].map((file) => fs.statSync(file).mode & 0o777);
   if (process.platform !== 'win32') assert.equal(modes, [0o600, 0o640, 0o640]);
