@@ -1,15 +1,7 @@
 /** `tangolog/fastify-rate-limit`: rate limits that are enforced across all threads. */
 import type { FastifyRateLimitStore, FastifyRateLimitStoreCtor } from '@fastify/rate-limit';
 import { type Callback, callBack } from './call-back.ts';
-import {
-  addHit,
-  clientKeyOf,
-  HitCounts,
-  type Hits,
-  refundHit,
-  type Step,
-  settingsName,
-} from './hits.ts';
+import { addHit, clientKeyOf, HitCounts, type Hits, refundHit, type Step } from './hits.ts';
 import type { GivenMap } from './maps.ts';
 import { clockMs } from './maps.ts';
 import { type PrefixedStoreOptions as LimitStoreOptions, optionsIn } from './options.ts';
@@ -158,7 +150,7 @@ function incrArguments(
  */
 function nameOf({ routeInfo, max, timeWindow }: Limit): string {
   if (routeInfo?.url !== undefined) return `${routeInfo.method} ${routeInfo.url}`;
-  return settingsName([max, timeWindow]);
+  return [max, timeWindow].map((value) => (typeof value === 'number' ? value : '*')).join('/');
 }
 
 function stateOf(hits: Hits | undefined): State {

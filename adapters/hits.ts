@@ -1,6 +1,7 @@
 /** The storage of both rate limiters: one count per key, which expires at the end of its window. */
 
 import { isUtf8 } from 'node:buffer';
+import { crc32 } from 'node:zlib';
 import { claimKeys, type KeyClaim } from './key-claims.ts';
 import { checkMap, clockMs, type GivenMap, invalid, ttlOf } from './maps.ts';
 import { checkOptions, type PrefixedStoreOptions } from './options.ts';
@@ -44,7 +45,7 @@ export class HitCounts {
    */
   scope(scope: string, settings: readonly unknown[]): () => string {
     const { limits } = this.#claim;
-    const name = settingsName(settings);
+    const name = settings.map(nameOf).join('/');
     const names = limits.get(scope) ?? new Set();
     limits.set(scope, names.add(name));
     const separate = `${scope}${name}|`;
@@ -114,9 +115,9 @@ export function clientKeyOf(key: unknown): string {
   return String(key);
 }
 
-/** Names the settings of a limit, such as its maximum and its window. They may be functions. */
-export function settingsName(settings: readonly unknown[]): string {
-  return settings.map((value) => (typeof value === 'number' ? value : '*')).join('/');
+/** Names a setting of a limit. A function is named by its text, which is the same in every thread. */
+function nameOf(setting: unknown): string {
+  return typeof setting === 'function' ? `f${crc32(String(setting))}` : String(setting);
 }
 
 /** Counts a hit. The first hit opens a window, and later hits do not extend it. */

@@ -50,20 +50,18 @@ export class WebSessions<Session extends WebSession> {
 
   /** Resolves to a copy that the caller may change. */
   get(id: string): Promise<Session | undefined> {
-    return this.#keys.read(() => {
-      const session = this.#load(this.#keys.prefix + id);
-      if (session !== undefined) this.markStored(id, session);
-      return session;
-    });
+    return this.#keys.read(() => this.#load(this.#keys.prefix + id));
   }
 
   /** Records that `session` was loaded from the store or saved in it. See set(). */
   markStored(id: string, session: Session): void {
     this.#storedIds.set(session, id);
+    // A shallow copy of the session has the same cookie.
+    if (Object(session.cookie) === session.cookie) this.#storedIds.set(session.cookie!, id);
   }
 
   isStored(id: string, session: Session): boolean {
-    return this.#storedIds.get(session) === id;
+    return this.#storedIds.get(session) === id || this.#storedIds.get(session.cookie!) === id;
   }
 
   /** Resolves to an object that maps each session id to its session. */
@@ -181,10 +179,11 @@ export class WebSessions<Session extends WebSession> {
   }
 
   #load(key: string): Session | undefined {
-    const { map } = this.#keys;
+    const { map, prefix } = this.#keys;
     const json = map.get(key);
     if (json === undefined) return undefined;
     const session: Session = JSON.parse(json);
+    this.markStored(key.slice(prefix.length), session);
     if (!session.cookie?.expires) return session;
     // Use the map's deadline. After a touch, the stored date may have passed, and saving it again would end
     // the session.

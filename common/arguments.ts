@@ -3,13 +3,17 @@
  */
 import { TangoError } from './tango-error.ts';
 
-/** The user and password of a URL. A password may contain any character, even if that is invalid. */
-const CREDENTIALS = /(?<=:\/\/).*@/s;
+/**
+ * The credentials in a URL, in `user:password@host:port`, and in options that were not parsed. A password may
+ * contain any character, even if that is invalid.
+ */
+const CREDENTIALS =
+  /(?<=:\/\/).*(?=@)|(?<=^\w+:)(?!\/\/).*(?=@.*:\d)|(?<=password["']? ?[:=]).*/gis;
 
 /** Formats any value briefly for an error message. */
 export function show(value: unknown): string {
   if (typeof value === 'string')
-    return JSON.stringify(value.slice(0, 4096).replace(CREDENTIALS, '…@').slice(0, 80));
+    return JSON.stringify(value.slice(0, 4096).replace(CREDENTIALS, '…').slice(0, 80));
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value === 'function') return 'a function';
   if (Array.isArray(value)) return `an array of ${value.length}`;

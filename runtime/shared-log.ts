@@ -506,7 +506,7 @@ export class SharedLog {
     completion: Completion<Position[]>,
   ): AppendMany {
     this.#openState.checkWritable();
-    this.#session.checkHolds();
+    if (this.#session.hasLostHolds) throw this.#session.refusal();
     checkKeys('appendMany', options, APPEND_KEYS);
     const { client } = this.#host;
     const checked = checkPayloads(payloads, client.memory.sizes.entryBytesMax);
@@ -521,7 +521,7 @@ export class SharedLog {
 
   #checkAppend(payload: Uint8Array, options: AppendOptions): Uint8Array {
     this.#openState.checkWritable();
-    this.#session.checkHolds();
+    if (this.#session.hasLostHolds) throw this.#session.refusal();
     if (options !== NO_OPTIONS) checkKeys('append', options, APPEND_KEYS);
     return checkPayload(payload, this.#host.client.memory.sizes.entryBytesMax);
   }

@@ -179,8 +179,8 @@ export const limitCases: Cases = {
     const app = express();
     const limits = Object.entries({
       api: { windowMs: 1000, limit: 100 },
-      search: { windowMs: HOUR_MS, limit: 100 },
-      login: { windowMs: HOUR_MS, limit: 3 },
+      search: { windowMs: HOUR_MS, limit: () => 100 },
+      login: { windowMs: HOUR_MS, limit: () => 3 },
     });
     const errors: unknown[] = [];
     const logger = { error: (error: unknown) => void errors.push(error), warn: () => {} };

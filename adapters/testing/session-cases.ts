@@ -125,8 +125,10 @@ export const sessionCases: Cases = {
     const fresh = sessionOf('ann');
     await one.set('a', fresh);
     const loaded = (await one.get('a'))!;
+    const listed = (await one.all())!.a;
     await other.destroy('a');
-    await Promise.all([one.set('a', loaded), one.set('copy', loaded)]);
+    for (const session of [loaded, { ...loaded }, listed]) await one.set('a', session);
+    await one.set('copy', loaded);
     assert.deepEqual(Object.keys((await other.all())!), ['copy']);
     await one.set('a', fresh);
     assert.equal(await other.length(), 2);

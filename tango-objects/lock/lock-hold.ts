@@ -71,6 +71,8 @@ export class LockHold implements AsyncDisposable {
    * Releases the lock. Resolves to true if it was still held. Calling it again is safe. In a transaction,
    * the release depends on the commit, so release the hold in a `finally` block as well.
    *
+   * @throws `ERR_SESSION_EXPIRED` in a transaction, if the hold was lost and has already been released. A
+   *   retry of the transaction therefore cannot succeed without the lock.
    * @throws `ERR_TIMEOUT` or `ERR_LOG_FULL` if the release cannot be written. It is then retried in the
    *   background.
    */
@@ -85,12 +87,14 @@ export class LockHold implements AsyncDisposable {
 
   /** Releases the lock and blocks until the change is in the log. Returns true if it was still held. */
   releaseSync(): boolean {
+    if (this.#lock.isInBody()) {
+      this.#session.giveBackInTransaction();
+      return this.#lock.releaseSync() && this.#session.isLive;
+    }
     try {
       return this.#lock.releaseSync() && this.#session.isLive;
     } finally {
-      // A transaction may still abort, so its commit gives up the session hold. A lost hold cannot wait for
-      // that, because it prevents the commit.
-      if (!this.#lock.isInBody() || !this.#session.isLive) this.#session.giveBack();
+      this.#session.giveBack();
     }
   }
 

@@ -306,7 +306,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   #committed(kind: RequestKind, { session, number }: Request): void {
     const own = this.#sessions?.own;
     if (!own?.isOwn(session)) return;
-    if (kind === GIVE_UP) return own.removeHold(number);
+    if (kind === GIVE_UP) return void own.removeHold(number);
     // Transactions commit in order, so the earlier holds belong to attempts that have failed.
     while (this.#uncommitted[0]?.id <= number) {
       const hold = this.#uncommitted.shift()!;

@@ -87,16 +87,27 @@ function toCloneable(value: unknown): unknown {
   return isTooDeep(value) || whyNotCloneable(value) !== undefined ? show(value) : value;
 }
 
-/** Whether receiving a clone of the value could overflow the stack. It calls no getter or proxy. */
+/** Whether receiving a clone of the value could overflow the stack. Never throws. */
 export function isTooDeep(value: unknown, depth = 0, seen = new Set<unknown>()): boolean {
   if (typeof value !== 'object' || value === null || seen.has(value)) return false;
+  // A proxy is not cloned.
   if (types.isProxy(value) || ArrayBuffer.isView(value)) return false;
   seen.add(value);
-  const nested = Object.values(Object.getOwnPropertyDescriptors(value)).map((one) => one.value);
-  const entries = types.isMap(value) || types.isSet(value) ? [...value.entries()].flat() : [];
-  return (
-    depth === DEPTH_MAX || nested.concat(entries).some((one) => isTooDeep(one, depth + 1, seen))
-  );
+  return depth === DEPTH_MAX || nestedIn(value).some((one) => isTooDeep(one, depth + 1, seen));
+}
+
+/** Includes properties that are not enumerable, such as `cause`, which Node forwards with an error. */
+function nestedIn(value: object): unknown[] {
+  const isCollection = types.isMap(value) || types.isSet(value);
+  const nested: unknown[] = isCollection ? [...value.keys(), ...value.values()] : [];
+  for (const name of Object.getOwnPropertyNames(value)) {
+    try {
+      nested.push(Reflect.get(value, name));
+    } catch {
+      // The value of a getter that throws is not cloned either.
+    }
+  }
+  return nested;
 }
 
 /** Returns the error that cloning the value would throw, or undefined if the value can be cloned. */

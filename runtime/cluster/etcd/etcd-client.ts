@@ -28,6 +28,8 @@ export type Transaction = MessageGiven<typeof TXN.request>;
 const FIRST_ATTEMPT_SHARE = 0.05;
 const FIRST_ATTEMPT_MS_MIN = 500;
 const ATTEMPT_GROWTH = 1.5;
+const TLS_REMEDY =
+  '; a password is sent only with TLS, so if etcd has no TLS, write the endpoint as http://host:port';
 /** The first pause between attempts. It doubles after each round through the endpoints. */
 const PAUSE_MS = 10;
 const PAUSE_MS_MAX = 500;
@@ -213,10 +215,8 @@ export class EtcdClient {
     const text = failure.message.includes('endpoint=')
       ? failure.message
       : `${failure.message}: endpoint=${endpoint.url}`;
-    const remedy =
-      endpoint.isTlsImplied && outcome === 'unsent'
-        ? '; a password is sent only with TLS, so if etcd has no TLS, write the endpoint as http://host:port'
-        : '';
+    const needsRemedy = endpoint.isTlsImplied && outcome === 'unsent' && !text.includes(TLS_REMEDY);
+    const remedy = needsRemedy ? TLS_REMEDY : '';
     return new EtcdFailure(outcome, text + remedy, failure.cause, failure.status);
   }
 }

@@ -94,9 +94,14 @@ for (const [name, options] of Object.entries(WRONG)) {
   });
 }
 
-rejections('no error shows the password of a URL that replaces the options', async () => {
+rejections('no error shows the password in a text that replaces the options', async () => {
   const url = `https://me:${'secret'.repeat(20)}@localhost:2379` as never;
-  for (const options of [url, { etcd: url }, { etcd: { ...RIGHT, timeoutMs: url } }]) {
+  const texts = [url, 'me:secret@localhost:2379', '{"user":"me","password":"secret"}'] as never[];
+  for (const options of [
+    ...texts,
+    ...texts.map((etcd) => ({ etcd })),
+    { etcd: { ...RIGHT, timeoutMs: url } },
+  ]) {
     const error = await errorOf(open(options));
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
     assert.not.match(inspect(error), /secret/);
@@ -116,7 +121,7 @@ test('says what to write if etcd lacks the TLS that a password needs', async () 
   const login = { user: 'me', password: 'secret', timeoutMs: 1000 };
   const error = await errorOf(join({ endpoints, prefix: 'a', ...login }));
   assert.is(error.code, 'ERR_CLUSTER');
-  assert.match(error.message, 'write the endpoint as http://host:port');
+  assert.is(error.message.split('write the endpoint as http://host:port').length, 2);
 });
 
 async function listening(server: http.Server): Promise<string> {

@@ -136,15 +136,16 @@ export class OwnSession {
     this.#loseHolds([hold]);
   }
 
-  /** Records the release of a hold, if there is one with this id. */
-  removeHold(id: number): void {
+  /** Records the release of a hold. Returns false if there is none with this id. */
+  removeHold(id: number): boolean {
     // Record a loss BEFORE the release, so that the hold's signal shows it.
     this.#checkLiveness();
     const hold = this.#holds.get(id);
-    this.#holds.delete(id);
-    if (hold?.isLost !== true) return;
-    this.#lostHolds--;
-    this.#resume();
+    if (hold?.isLost) {
+      this.#lostHolds--;
+      this.#resume();
+    }
+    return this.#holds.delete(id);
   }
 
   /**
@@ -156,11 +157,10 @@ export class OwnSession {
     return generation < this.losses;
   }
 
-  /** Throws ERR_SESSION_EXPIRED while the application has a lost hold. */
-  checkHolds(): void {
-    if (this.#holds.size === 0) return;
-    this.#checkLiveness();
-    if (this.#lostHolds > 0) throw this.refusal();
+  /** Whether the application has a lost hold that it has not released. */
+  get hasLostHolds(): boolean {
+    if (this.#holds.size > 0) this.#checkLiveness();
+    return this.#lostHolds > 0;
   }
 
   /**
@@ -262,6 +262,15 @@ export class SessionHold {
   /** Records the release. Calling it again has no effect. */
   giveBack(): void {
     this.#own.removeHold(this.id);
+  }
+
+  /**
+   * Records a release in a transaction, which may still abort, so the commit gives up the hold. A lost hold
+   * prevents the commit, and is given up at once. A retry would then make its changes without the lock, so it
+   * throws ERR_SESSION_EXPIRED.
+   */
+  giveBackInTransaction(): void {
+    if (!this.isLive && this.isLost && !this.#own.removeHold(this.id)) throw expiredError();
   }
 
   abort(): void {

@@ -53,6 +53,8 @@ type SessionStatus = SessionState | 'stalled';
 
 export class Sessions {
   readonly own: OwnSession;
+  /** The option `sessionTimeoutMs`. */
+  readonly timeoutMs: number;
   readonly #memory: LogClient['memory'];
   /** Plays this thread's views up to the tail, without blocking. */
   readonly follow: () => Promise<unknown>;
@@ -71,6 +73,7 @@ export class Sessions {
   constructor(client: LogClient, thread: ThreadIndex, follow: () => Promise<unknown>) {
     const { memory, incarnation, times } = client;
     this.follow = follow;
+    this.timeoutMs = times.sessionTimeoutMs;
     this.#memory = memory;
     this.own = new OwnSession(memory.views, thread, incarnation, memory.processes);
     this.#pollMs = sessionPollMs(times.sessionTimeoutMs);

@@ -27,6 +27,8 @@ export class JobWorkers<T> {
   readonly #jobs: RunningJobs<T>;
   readonly #rescheduler: JobRescheduler<T>;
   readonly #idleLoops = new WaitQueue();
+  /** While the thread has a lost hold, the time before which it takes no job. */
+  #pausedUntil: number | undefined;
 
   constructor(context: JobsContext<T>, jobs: RunningJobs<T>, rescheduler: JobRescheduler<T>) {
     this.#context = context;
@@ -78,6 +80,7 @@ export class JobWorkers<T> {
           if (kind === undefined) await this.#wait(signal);
           else taking = this.#jobs.take(kind);
         }
+        this.#pausedUntil = undefined;
       } finally {
         stopChoosing(this);
         this.#idleLoops.release();
@@ -93,7 +96,18 @@ export class JobWorkers<T> {
     this.#jobs.checkOpen();
     const now = clockMs();
     this.#rescheduler.check(now);
+    if (this.#isPaused(now)) return chooseTake(this, false, false);
     return chooseTake(this, this.#dueAt(false) <= now, this.#dueAt(true) <= now);
+  }
+
+  /**
+   * While the thread has a lost hold, the changes of every job would fail. It still takes one job for each
+   * session timeout, because the former holder may be waiting for that job's result.
+   */
+  #isPaused(now: number): boolean {
+    const { own, timeoutMs } = this.#context.sessions;
+    this.#pausedUntil = own.hasLostHolds ? (this.#pausedUntil ?? now + timeoutMs) : undefined;
+    return this.#pausedUntil !== undefined && now < this.#pausedUntil;
   }
 
   /** Returns when this thread can take the next isolated or ordinary job. See JobTable.dueAt(). */

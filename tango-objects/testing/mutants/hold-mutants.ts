@@ -34,7 +34,19 @@ export const HOLD_MUTANTS: readonly Mutant[] = [
   {
     what: 'a hold that a transaction has released still counts',
     file: TABLE,
-    edits: [['return own.removeHold(number)', 'return']],
+    edits: [['return void own.removeHold(number)', 'return']],
     seenBy: [EXPIRED, COMMITS],
+  },
+  {
+    what: 'a retried transaction writes without its lost lock',
+    file: SESSION,
+    edits: [['!this.#own.removeHold(this.id)', '!this.#own.removeHold(this.id) && false']],
+    seenBy: [EXPIRED, COMMITS],
+  },
+  {
+    what: 'a thread with a lost hold takes jobs',
+    file: 'tango-objects/jobs/worker/job-workers',
+    edits: [['if (this.#isPaused(now))', 'if (false)']],
+    seenBy: [EXPIRED, 'leaves the jobs'],
   },
 ];

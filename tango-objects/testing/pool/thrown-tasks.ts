@@ -27,6 +27,11 @@ const VALUES = {
       get: () => BigInt('') / 0n,
     }),
   'linked list': () => nested((next) => ({ next }), undefined),
+  'getter of a linked list': () => ({
+    get list() {
+      return nested((next) => ({ next }), undefined);
+    },
+  }),
   'error with nested maps': () =>
     Object.assign(new Error('lost'), { maps: nested((inner) => new Map([[1, inner]]), 0) }),
   suppressed: () =>

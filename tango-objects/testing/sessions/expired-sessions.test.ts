@@ -129,7 +129,8 @@ for (const link of ['direct', 'mailbox']) {
     rollBack(() => hold.releaseSync());
     assert.is(await codeAfterLoss(), 'ERR_SESSION_EXPIRED');
     const handOver = () => [counter.addSync(), hold.releaseSync()];
-    assert.is(await codeOf(() => tango.transact(handOver)), 'ERR_SESSION_EXPIRED');
+    for (const attempt of ['the first attempt', 'a retry'])
+      assert.is(await codeOf(() => tango.transact(handOver)), 'ERR_SESSION_EXPIRED', attempt);
     assert.is(await counter.add(), 3, 'the release of a lost hold needs no commit');
   });
 }
@@ -148,6 +149,29 @@ expired('a hold that is lost before its transaction commits stops the thread too
   );
   await hold.release();
   assert.is(await counter.add(), 1);
+});
+
+expired('a thread with a lost hold leaves the jobs, whose changes would fail', async () => {
+  const { tango, expire } = await opened({ sessionTimeoutMs: 3_600_000 });
+  const [jobs, counter] = [await tango.jobs('jobs'), await tango.counter('c')];
+  const key = await jobs.add(1, { keepMs: 60_000 });
+  const hold = await (await tango.lock('l')).acquire();
+  expire();
+  void jobs.work(() => counter.add());
+  for (let i = 0; i < 5; i++) await sleep(1);
+  assert.is(jobs.stats().waiting, 1);
+  await hold.release();
+  assert.is(await within(TIMEOUT_MS, 'the job', jobs.result(key)), 1);
+});
+
+expired('a former holder that waits for a job of its own thread is not stuck', async () => {
+  const { tango, expire } = await opened({ sessionTimeoutMs: 200 });
+  const jobs = await tango.jobs('jobs');
+  const key = await jobs.add(1, { keepMs: 60_000 });
+  await using _hold = await (await tango.lock('l')).acquire();
+  expire();
+  void jobs.work(() => 'done');
+  assert.is(await within(TIMEOUT_MS, 'the job', jobs.result(key)), 'done');
 });
 
 for (const who of ['another thread', 'the thread itself']) {
