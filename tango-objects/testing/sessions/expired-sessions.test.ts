@@ -157,9 +157,10 @@ expired('a thread with a lost hold leaves the jobs, whose changes would fail', a
   const key = await jobs.add(1, { keepMs: 60_000 });
   const hold = await (await tango.lock('l')).acquire();
   expire();
-  void jobs.work(() => counter.add());
+  let attempts = 0;
+  void jobs.work(() => counter.add(++attempts));
   for (let i = 0; i < 5; i++) await sleep(1);
-  assert.is(jobs.stats().waiting, 1);
+  assert.is(attempts, 0);
   await hold.release();
   assert.is(await within(TIMEOUT_MS, 'the job', jobs.result(key)), 1);
 });
