@@ -48,6 +48,7 @@ export type {
   BackupOptions,
   MigrateOptions,
   UntilOptions,
+  VacuumOptions,
 } from './runtime/options/call-options.ts';
 export type { OpenOptions } from './runtime/options/open-options.ts';
 export type { ProjectionChange } from './runtime/recovery/projection-change.ts';

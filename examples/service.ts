@@ -7,7 +7,8 @@
  *     pm2 start service.js -i 4 --kill-timeout 30000 -- DIRECTORY PORT   four processes under PM2
  *     node service.js DIRECTORY PORT                                     one process, which locks the store
  *
- * With BACKUP=FOLDER, it adds its changes to an incremental backup every second (docs/operations/backups.md).
+ * With BACKUP=FOLDER, it adds its changes to an incremental backup in that folder every second. Create the
+ * folder once (docs/operations/backups.md).
  * Without arguments, it runs in memory, sends itself some requests and exits.
  */
 import cluster from 'node:cluster';

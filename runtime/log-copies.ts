@@ -1,5 +1,7 @@
 /** The calls that copy a log: `tango.backup()` and `tango.migrate()`. Each loads its code on demand. */
+
 import { checkInteger, checkKeys, checkSignal, invalid } from '../common/arguments.ts';
+import { checkPartial } from '../common/partial.ts';
 import { withUnknownOutcome } from '../common/tango-error.ts';
 import { inRootContext } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
@@ -49,10 +51,12 @@ export class LogCopies {
     const { views, openState, openCopy, settled, track, run } = this.#on;
     const to = checkDirectory(directory);
     if (options !== undefined)
-      checkKeys('backup', options, ['history', 'incremental', 'keepMs', 'signal']);
+      checkKeys('backup', options, ['history', 'incremental', 'keepMs', 'partial', 'signal']);
     const { history = true, incremental = false, keepMs = KEEP_MS } = options ?? {};
     if (typeof history !== 'boolean') throw invalid('history', history, 'a boolean');
     if (typeof incremental !== 'boolean') throw invalid('incremental', incremental, 'a boolean');
+    const isPartial = checkPartial(options?.partial);
+    if (isPartial && history) throw invalid('partial', true, 'omitted unless `history` is false');
     if (incremental) {
       if (!history) throw invalid('history', history, 'true in an incremental backup');
       if (keepMs !== Infinity) checkInteger('keepMs', keepMs, 0, Number.MAX_SAFE_INTEGER);
@@ -73,7 +77,7 @@ export class LogCopies {
       const { backUp } = await inRootContext(() => import('./store/backup.ts'));
       if (history) return backUp({ ...this.#log, signal }, to);
       const { stateBackup } = await inRootContext(() => import('./state-backup.ts'));
-      const state = stateBackup(views, openCopy, signal);
+      const state = stateBackup(views, openCopy, isPartial, signal);
       return inRootContext(() => backUp({ ...this.#log, state, signal }, to));
     });
   }

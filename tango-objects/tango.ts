@@ -5,6 +5,7 @@
 
 import { checkDefined, checkKeys, invalid } from '../common/arguments.ts';
 import { throwIfDeno } from '../common/other-runtimes.ts';
+import { checkPartial } from '../common/partial.ts';
 import { setClassName, TangoError, withUnknownOutcome } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
@@ -60,10 +61,15 @@ const DRAIN_MS_MAX = 5000;
 /** Options for {@link Tango.export}. */
 export interface ExportOptions {
   /**
-   * The names of the objects to export. Such a partial export omits the progress of {@link Tango.upgrade}.
+   * The names of the objects to export. Such an export omits the progress of {@link Tango.upgrade}.
    * @default All objects. Locks are never exported.
    */
   readonly objects?: readonly string[];
+  /**
+   * If true, an export of all objects omits the entries from `log.append`, instead of failing.
+   * @default `false`
+   */
+  readonly partial?: boolean | undefined;
 }
 
 /**
@@ -415,7 +421,8 @@ export class Tango extends RuntimeTango {
    * immediately; the other errors reject the iteration before its first line.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or a named object does not exist.
-   * @throws `ERR_UNSUPPORTED` if an object of a custom class refers to positions in the log.
+   * @throws `ERR_UNSUPPORTED` if an object of a custom class refers to positions in the log. Also if
+   *   the log has entries from `log.append`, unless `objects` or `partial` is given.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
    * ```js
@@ -425,22 +432,25 @@ export class Tango extends RuntimeTango {
    * ```
    */
   export(options: ExportOptions = {}): AsyncIterableIterator<string> & AsyncDisposable {
-    checkKeys('export', options, ['objects']);
+    checkKeys('export', options, ['objects', 'partial']);
     checkDefined(options, 'objects', 'to export all objects');
-    const { objects } = options;
-    if (objects === undefined) return this.#export(undefined);
+    const [{ objects }, isPartial] = [options, checkPartial(options.partial)];
+    if (objects === undefined) return this.#export(undefined, isPartial);
     if (!Array.isArray(objects)) throw invalid('objects', objects, 'an array of names');
     objects.forEach(checkNotHidden);
-    return this.#export(new Set(Array.from(objects, checkName)));
+    return this.#export(new Set(Array.from(objects, checkName)), true);
   }
 
-  async *#export(names: ReadonlySet<string> | undefined): AsyncGenerator<string> {
+  async *#export(
+    names: ReadonlySet<string> | undefined,
+    isPartial: boolean,
+  ): AsyncGenerator<string> {
     const { exportOpenLog } = await timeSliced(
       inRootContext(() => import('./export/running-export.ts')),
     );
     this.world.openState.check();
     await this.settled();
-    yield* exportOpenLog(this.world, names);
+    yield* exportOpenLog(this.world, names, isPartial);
   }
 
   /**
@@ -504,7 +514,7 @@ checkCalls(Tango.prototype, 'tango', {
     queue(name, options?) jobs(name, options?) ledgers(name, options?)
     namespace(name, options?) lock(name, options?) drop(name) rename(from, to)
     dropIndex(map, name) transact(body, options?) sync() until(read, options?) checkpoint()
-    forget(position) vacuum() flush() backup(directory, options?) migrate(to)
+    forget(position) vacuum(options?) flush() backup(directory, options?) migrate(to)
     upgrade(steps, options?) objects() at(position) dashboard(options?) actorStats()
     kill(what) stall(what, ms) close()`,
 });

@@ -27,8 +27,8 @@ export async function backUpStore(
 }
 
 /** Like backUpStore(), but omits the history. An open store is read through a temporary copy. */
-export async function backUpState(directory: string, to: string): Promise<void> {
+export async function backUpState(directory: string, to: string, partial?: boolean): Promise<void> {
   const { open } = await import('../../tango-objects/tango.ts');
   await using tango = await open({ directory, readOnly: true });
-  await tango.backup(to, { history: false });
+  await tango.backup(to, { history: false, partial });
 }

@@ -20,9 +20,10 @@ With --map, it is CSV or JSON Lines for other tools (docs/guides/exporting.md):
   tangolog export data users.csv --map users --fields key,name,city
 `;
 const formatOf = wordOption('--format', ['csv', 'jsonl']);
-const OTHER_FORMAT = /^(?:[ct]sv|xls[xm]?|ods|json|xml|ya?ml|html?|sql|sqlite3?|db|parquet|zip)$/;
+/** The extensions of files that people pass to other tools, and that must not hold the whole store. */
+const OTHER_FORMAT = /^(?:[cpt]sv|tab|xls[bxm]?|ods|xml|ya?ml|html?|sql|sqlite3?|db|parquet|zip)$/;
 
-type ExportFlags = Partial<MapExportOptions> & { readonly gzip?: boolean };
+type ExportFlags = Partial<MapExportOptions & Record<'gzip' | 'partial', boolean>>;
 
 export function exportCommand(onExit: (code: number) => void): Command {
   return new Command('export')
@@ -35,6 +36,7 @@ export function exportCommand(onExit: (code: number) => void): Command {
       pathArgument,
     )
     .option('--gzip', 'compress the output (implied by a file name that ends in .gz)')
+    .option('--partial', 'accept an export that lacks what cannot be exported')
     .option('--map <name>', 'write only this map, for other tools', nameOption('--map'))
     .option('--format <name>', 'csv or jsonl (default: by the file name, or jsonl)', formatOf)
     .option('--fields <names>', 'the fields to write, in this order: key,name', fieldsOf)
@@ -48,35 +50,40 @@ export function exportCommand(onExit: (code: number) => void): Command {
     );
 }
 
-/** Resolves to true if the export is complete. */
+/** Resolves to true if the export is complete, or `--partial` accepts it. */
 async function runExport(directory: string, file: string | undefined, flags: ExportFlags) {
   const extension = /\.(\w+?)(?:\.gz)?$/.exec(file?.toLowerCase() ?? '.jsonl')?.[1] ?? '';
-  const options = mapOptionsOf(flags, extension);
+  const [map, isPartial] = [mapOptionsOf(flags, extension), flags.partial];
   const { exportStore } = await import('./export-store.ts');
   const toTarget = (await import('./export-target.ts')).exportTarget(directory, file, flags.gzip);
   const descriptor = file === undefined ? 1 : descriptorAt(file);
   const run = (report?: ReportProgress) =>
     toTarget(async (write) => {
-      const exported = await exportStore(directory, write, report, options);
-      if (file !== undefined && descriptor === undefined) checkMayReplace(file, exported);
+      const exported = await exportStore(directory, write, { report, map, isPartial });
+      if (!isPartial && file !== undefined && descriptor === undefined)
+        checkMayReplace(file, exported);
       return exported;
     });
   // The progress would become part of the export or, on a terminal, overwrite it.
   const isMixed = descriptor === 2 || (descriptor === 1 && process.stdout.isTTY);
   const exported = await (isMixed ? run() : withProgress(parts.OPENING, run));
   const tell = descriptor === 2 ? parts.print : console.error;
-  const note = 'note: despite its name, the file has all objects as JSON lines; for one map';
-  if (!options && OTHER_FORMAT.test(extension)) tell(`${note} as CSV, use --map NAME`);
   for (const line of exportWarnings(exported)) tell(line);
-  const what = count(exported.objects, options ? 'record' : 'object');
+  const what = count(exported.objects, map ? 'record' : 'object');
   if (descriptor !== 1) parts.print(`exported ${what} to ${file}`);
-  return omissionsOf(exported).length === 0;
+  if (isPartial || omissionsOf(exported).length === 0) return true;
+  tell(failureOf(exported, `the export is incomplete${map ? '' : ', and has no end marker'}`));
+  return false;
 }
 
 /** Returns undefined without `--map`. Throws UsageError if the flags are incomplete. */
 function mapOptionsOf(flags: ExportFlags, extension: string): MapExportOptions | undefined {
   const { map, fields, bom, escapeFormulas, format = extension.replace('ndjson', 'jsonl') } = flags;
   if (map === undefined) {
+    if (OTHER_FORMAT.test(extension)) {
+      const text = `a .${extension} file would get all objects as JSON lines`;
+      throw new UsageError(`${text}; name it .jsonl, or write one map as CSV with --map NAME`);
+    }
     if (!flags.format && !fields && !bom && escapeFormulas) return undefined;
     throw new UsageError(`--format, --fields, --bom and ${NO_ESCAPE_FLAG[0]} need --map NAME`);
   }
@@ -86,39 +93,32 @@ function mapOptionsOf(flags: ExportFlags, extension: string): MapExportOptions |
   throw new UsageError('the file name must end in .csv or .jsonl, or --format must be given');
 }
 
-/** Returns one line for each object that the export lacks, or that may have lost changes. */
+/** Returns one line for each thing that the export lacks, or that may have lost changes. */
 function omissionsOf({ missing, damage }: Exported): string[] {
   return [...missing.map((message) => `not exported: ${message}`), ...(damage?.doubts ?? [])];
 }
 
 function exportWarnings(exported: Exported): string[] {
-  const { otherEntries, historyDamage, damage, notes = [] } = exported;
+  const { historyDamage, damage, notes = [] } = exported;
   const lines = [...omissionsOf(exported), ...notes.map((text) => `note: ${text}`)];
-  if (otherEntries > 0) {
-    const entries = count(otherEntries, 'entry', 'entries');
-    lines.push(`not exported: ${entries} from log.append, outside any object`);
-  }
   if (historyDamage !== undefined) {
     const text = 'entries of log.append were counted only up to damage in older history';
     lines.push(`warning: ${text}: ${historyDamage.message}`);
   }
   if (damage === undefined) return lines;
   const { error, details, doubts } = damage;
-  const outcome =
-    doubts.length === 0
-      ? 'warning: the objects are complete, but the store cannot be opened'
-      : 'ERR_CORRUPT: the export may lack changes, and has no end marker';
-  return [...lines, ...details.map((line) => `warning: ${line}`), `${outcome}: ${error.message}`];
+  const outcome = doubts.length === 0 ? 'the objects are complete, but ' : '';
+  const warnings = [...details, `${outcome}the store cannot be opened: ${error.message}`];
+  return [...lines, ...warnings.map((line) => `warning: ${line}`)];
+}
+
+function failureOf({ damage }: Exported, text: string): string {
+  return `${damage?.doubts.length ? 'ERR_CORRUPT' : 'ERR_UNSUPPORTED'}: ${text}; --partial accepts it`;
 }
 
 /** Throws if an incomplete export would replace a file, which may be a complete export. */
 function checkMayReplace(file: string, exported: Exported): void {
-  const lines = omissionsOf(exported);
-  if (lines.length === 0 || !existsSync(file) || !statSync(file).isFile()) return;
-  const text = `an incomplete export does not replace a file: file=${file}; export to a new file`;
-  const { damage } = exported;
-  const last = damage?.doubts.length
-    ? `ERR_CORRUPT: ${text}: ${damage.error.message}`
-    : `ERR_UNSUPPORTED: ${text}`;
-  throw new Error([...lines, last].join('\n'));
+  if (omissionsOf(exported).length === 0 || !existsSync(file) || !statSync(file).isFile()) return;
+  const text = `an incomplete export does not replace a file: file=${file}`;
+  throw new Error([...exportWarnings(exported), failureOf(exported, text)].join('\n'));
 }

@@ -25,12 +25,10 @@ export interface Exported {
   /** The number of objects or, for a single map, of records. */
   readonly objects: number;
   readonly notes?: readonly string[];
-  /** One message for each object that could not be exported. */
+  /** One message for each object that could not be exported, and one for all entries from `log.append`. */
   readonly missing: readonly string[];
-  /** The number of entries from `log.append`. They belong to no object, and are not exported. */
-  readonly otherEntries: number;
-  /** Set if older entries are corrupt. `otherEntries` then counts only the entries before the damage. */
-  readonly historyDamage?: TangoError;
+  /** Set if older entries are corrupt. Those from `log.append` are then counted only up to the damage. */
+  readonly historyDamage?: TangoError | undefined;
   /** Set if the objects had to be rebuilt, because `error` prevents opening the store. */
   readonly damage?: {
     readonly error: TangoError;
@@ -38,6 +36,13 @@ export interface Exported {
     /** One message for each object that may have lost changes. */
     readonly doubts: readonly string[];
   };
+}
+
+interface ExportRequest {
+  readonly report?: ReportProgress | undefined;
+  readonly map?: MapExportOptions | undefined;
+  /** If true, even an incomplete export gets the last line, without which an import rejects it. */
+  readonly isPartial?: boolean | undefined;
 }
 
 type Write = (text: string) => Promise<void>;
@@ -50,9 +55,9 @@ type Write = (text: string) => Promise<void>;
 export async function exportStore(
   directory: string,
   write: Write,
-  report?: ReportProgress,
-  map?: MapExportOptions,
+  request: ExportRequest = {},
 ): Promise<Exported> {
+  const { report, map } = request;
   let hasWritten = false;
   const noticingWrite: Write = (text) => {
     hasWritten = true;
@@ -60,10 +65,10 @@ export async function exportStore(
   };
   try {
     const options = { report, mayRepeat: () => !hasWritten, cacheBytes: map && CACHE_BYTES };
-    return await withReadOnlyStore(directory, exportTo(noticingWrite, report, map), options);
+    return await withReadOnlyStore(directory, exportTo(noticingWrite, request), options);
   } catch (error) {
     if (!isDamage(error) || hasWritten) throw error;
-    return await exportDamaged(directory, error, write, report, map);
+    return await exportDamaged(directory, error, write, request);
   }
 }
 
@@ -72,9 +77,9 @@ async function exportDamaged(
   directory: string,
   error: TangoError,
   write: Write,
-  report?: ReportProgress,
-  map?: MapExportOptions,
+  request: ExportRequest,
 ): Promise<Exported> {
+  const { report, map } = request;
   const { salvageStore } = await import('./recover/recover-store.ts');
   const { describeDamage, describeObjects } = await import('./recover/recovery-report.ts');
   const { file, salvaged } = await writeTemporaryCopy('a damaged store', (file) => {
@@ -91,7 +96,7 @@ async function exportDamaged(
     const statuses = [found.names, ...found.objects.map(({ status }) => status)];
     if (statuses.includes('damaged')) throw error;
     const doubts = describeObjects(found);
-    const use = exportTo(write, report, map, doubts.length === 0);
+    const use = exportTo(write, request, doubts.length > 0);
     const exported = await withStoreFile(file, { report, cacheBytes: map && CACHE_BYTES }, use);
     return { ...exported, damage: { error, details: describeDamage(found), doubts } };
   } finally {
@@ -99,12 +104,10 @@ async function exportDamaged(
   }
 }
 
-/** @param hasEndMarker Whether to write the last line, which shows that an export is complete. */
 function exportTo(
   write: Write,
-  report?: ReportProgress,
-  map?: MapExportOptions,
-  hasEndMarker = true,
+  { report, map, isPartial }: ExportRequest,
+  hasDoubts = false,
 ): UseStore<Exported> {
   return async (snapshot, tango, store) => {
     const objects = snapshot.named().filter((object) => !isLockTable(object));
@@ -131,12 +134,17 @@ function exportTo(
     if (map !== undefined) {
       await write(chunk);
       const records = map.format === 'csv' ? written - 1 : written;
-      return { objects: records, missing, otherEntries: 0, notes: [...notes] };
+      return { objects: records, missing, notes: [...notes] };
     }
-    const others = await countOtherEntries(tango.log, store);
+    const exported = objects.filter((object) => !isHidden(object)).length - missing.length;
+    const { otherEntries, historyDamage } = await countOtherEntries(tango.log, store);
+    if (otherEntries > 0)
+      missing.push(
+        `${count(otherEntries, 'entry', 'entries')} from log.append, outside any object`,
+      );
+    const hasEndMarker = isPartial || (!hasDoubts && missing.length === 0);
     await write(hasEndMarker ? chunk : chunk.slice(0, -last.length));
-    const listed = objects.filter((object) => !isHidden(object));
-    return { objects: listed.length - missing.length, missing, ...others };
+    return { objects: exported, missing, historyDamage };
   };
 }
 
@@ -147,7 +155,7 @@ function exportTo(
 async function countOtherEntries(
   log: SharedLog,
   store: ReadOnlyStore,
-): Promise<Pick<Exported, 'otherEntries' | 'historyDamage'>> {
+): Promise<{ otherEntries: number; historyDamage?: TangoError }> {
   let otherEntries = 0;
   try {
     for await (const { position } of log.entries()) {

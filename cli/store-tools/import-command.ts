@@ -55,7 +55,7 @@ export function importCommand(): Command {
       "size limit of a new store, such as 512MiB (default: the export's limit, usually none)",
       bytesOption('--log-bytes', { min: UNIT_BYTES_MIN, max: UNIT_BYTES_MAX }),
     )
-    .option('--partial', 'accept a truncated export')
+    .option('--partial', 'accept an export that is truncated or lacks lines')
     .addHelpText('after', `${IMPORT_HELP}\n${EXIT_HELP}`);
   for (const option of recordOptions()) command.addOption(option);
   return command.action((directory: string, file: string | undefined, flags: ImportFlags) => {

@@ -33,7 +33,7 @@ export interface ImportOptions {
    * limit comes from the export's first line, and is raised if necessary: see fillStore.
    */
   readonly logBytes?: number | undefined;
-  /** Accepts a truncated export, and skips its incomplete last line and incomplete objects. */
+  /** Accepts an export that lacks lines, and skips an incomplete last line and incomplete objects. */
   readonly isPartial?: boolean | undefined;
   readonly file?: string | undefined;
   /** Aborting stops the import between two lines, with ERR_ABORTED. */
@@ -125,7 +125,9 @@ async function writeObjects(
     throw sizes === undefined && objects.lines === 0 ? withRecordsHint(error) : error;
   });
   for await (const lines of chunks) await importLines(lines);
-  const notes = marks.check(objects.lines, isPartial);
+  const notes = accepted(marks.losses(objects.lines), isPartial);
+  if (marks.hasOldFormat)
+    notes.push('this export is from an earlier version, so a missing end cannot be detected');
   notes.push(...(await objects.end(isPartial)));
   report?.(() => `${describe()}, writing a checkpoint`);
   // The imported state of custom classes has no log entries, so only this checkpoint stores it. The entries
@@ -136,6 +138,15 @@ async function writeObjects(
   const share = usage.data().bytes / dataBytesMax;
   const neededLogBytes = mayExceed ? raisedLimit(logBytes, share) : undefined;
   return { objects: objects.size, notes, neededLogBytes };
+}
+
+/** Returns the messages about losses as notes. Throws if there are any, unless `isPartial` accepts them. */
+function accepted(losses: string[], isPartial: boolean): string[] {
+  if (isPartial || losses.length === 0) return losses;
+  throw new TangoError(
+    'ERR_INVALID_ARGUMENT',
+    `${losses.join('; ')}; --partial imports what is there`,
+  );
 }
 
 /**
@@ -292,7 +303,8 @@ class NewObjects {
     for (const [name, { object, line }] of this.#started) {
       try {
         withLineNumber(line, () => object.end?.());
-        for (const note of object.notes?.() ?? []) notes.push(`${show(name)}: ${note}`);
+        const named = (texts: string[] = []) => texts.map((text) => `${show(name)}: ${text}`);
+        notes.push(...named(object.notes?.()), ...accepted(named(object.losses?.()), isPartial));
       } catch (error) {
         if (!isPartial) throw error;
         notes.push(`${show(name)} is incomplete and was skipped`);

@@ -1,4 +1,5 @@
 /** Tests the commands on incremental backups. The other tests are in tango-objects/testing/backups/. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
@@ -6,6 +7,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { restoreIfMissing } from '../../runtime/store/incremental/restore.ts';
 import { codeOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { open } from '../../tango-objects/tango.ts';
@@ -60,12 +62,14 @@ test('a restored store continues a backup of version 1', async () => {
   assert.is((await restored(backup)).n, 0);
 });
 
-test('notes a truncated file, and rejects bad arguments without creating a store', async () => {
+test('rejects a truncated file and bad arguments without creating a store', async () => {
   const [backup, to] = [temporaryDirectory(), join(temporaryDirectory(), 'data')];
   fs.cpSync(SAMPLE, backup, { recursive: true });
   fs.truncateSync(filesIn(backup).at(-1)!, 10);
-  assert.match((await restored(backup)).out, /00:22.000Z .*\nnote: .*00:23.000Z\n$/);
   for (const [args, code, message] of [
+    [[backup, to], 1, /^ERR_CORRUPT: .* --at 2027-01-01T00:00:22.000Z\n$/],
+    [[backup, to, '--if-missing'], 1, /^ERR_CORRUPT/],
+    [[backup, '--if-missing'], 2, /--if-missing needs/],
     [[backup, to, '--at', '2027-01-01'], 2, /time with a zone/],
     [[backup, to, '--at', '2027-02-30T00:00:00Z'], 2, /time with a zone/],
     [
@@ -82,8 +86,35 @@ test('notes a truncated file, and rejects bad arguments without creating a store
     assert.match(result.err, message);
     assert.not.ok(fs.existsSync(to));
   }
-  await run('restore', backup, to);
-  assert.match((await run('restore', backup, to)).err, /already contains a store/);
+  assert.is((await run('restore', backup, to, '--at', '2027-01-01T00:00:22.000Z')).code, 0);
+  assert.match((await run('restore', SAMPLE, to)).err, /already contains a store/);
+});
+
+test('--if-missing restores once, and starts empty only if the backup is empty', async () => {
+  const [backup, to] = [temporaryDirectory(), join(temporaryDirectory(), 'data')];
+  const entry = async (from: string) => {
+    const { code, out, err } = await run('restore', from, to, '--if-missing');
+    return `${code} ${out}${err}`;
+  };
+  for (const name of ['lost+found', '.snapshots', 'log-00000000-1']) {
+    assert.match(await entry(backup), /^0 nothing to restore: the backup is empty/);
+    fs.mkdirSync(join(backup, name));
+    fs.writeFileSync(join(backup, name, 'first.tmp'), '');
+  }
+  assert.match(await entry(backup), /^0 nothing to restore: the backup is empty/);
+  // A volume is not mounted, or the path names the parent of the backup.
+  for (const from of [join(backup, 'shop'), dirname(SAMPLE)])
+    assert.match(await entry(from), /^1 ERR_NO_STORE/);
+  assert.not.ok(fs.existsSync(to));
+  const reports = await Promise.all([1, 2, 3].map(() => restoreIfMissing(SAMPLE, to)));
+  assert.equal(reports.map((text) => text.split(' ')[0]).sort(), [
+    'nothing',
+    'nothing',
+    'restored',
+  ]);
+  await using tango = await open({ directory: to });
+  assert.is((await tango.map('map')).get('n'), 21);
+  assert.match(await entry(join(backup, 'shop')), /^0 nothing to restore: the store exists/);
 });
 
 test('verify prints the age of the newest state of each log, or names every damaged file', async () => {

@@ -248,10 +248,9 @@ roundTrip('objects of every class are unchanged and remain usable', async () => 
     await (await tango.object(Places, 'places')).add(1);
     await tango.log.append(Uint8Array.of(1), { streams: [7] });
   });
-  const { objects, missing, otherEntries } = await exportStore(copy, async () => {});
+  const { objects, missing } = await exportStore(copy, async () => {});
   assert.is(objects, 15, 'all but the one that cannot be exported');
-  assert.is(otherEntries, 1);
-  assert.is(missing.length, 1);
+  assert.equal(missing.slice(1), ['1 entry from log.append, outside any object']);
   assert.match(missing[0], /^"places" \(places\): the object refers to log positions/);
 });
 

@@ -38,7 +38,7 @@ function startShell(...flags: string[]) {
 }
 
 function runShell(...lines: string[]) {
-  const { child, result } = startShell();
+  const { child, result } = startShell(...lines.splice(0, Number(lines[0] === '--partial')));
   child.stdin.end(lines.join('\n'));
   return result;
 }
@@ -69,6 +69,39 @@ inLongRun(shell)('joins a shared store, and stops at the first error', async () 
   assert.is(code, 1);
   assert.match(out, /^Uncaught/);
   assert.equal([...(await service.map('users')).keys()], ['ann', 'before']);
+});
+
+const LIST = "const list = await tango.list('list')";
+
+shell(
+  'fails if a change that is not awaited is rejected, unless --partial accepts that',
+  async () => {
+    const lines = [LIST, "void list.set(5, 'late')"];
+    const [strict, partial] = [await runShell(...lines), await runShell('--partial', ...lines)];
+    assert.equal([strict.code, partial.code], [1, 0]);
+    assert.match(strict.err, /^Uncaught TangoError.*\nERR_ABORTED: [^\n]*--partial\n$/s);
+    assert.match(partial.err, /^Uncaught TangoError/);
+  },
+);
+
+inLongRun(shell)('waits for the changes of a function that is not awaited', async () => {
+  const fill = 'void (async () => { for (let i = 0; i < 20; i++) await list.push(i) })()';
+  for (const end of ['', '.exit']) assert.is((await runShell(LIST, fill, end)).code, 0);
+  assert.is(await inStore(directory, async (tango) => (await tango.list('list')).length), 40);
+});
+
+inLongRun(shell)('fails after every other kind of unhandled error', async () => {
+  for (const lines of [
+    ["void list.set(5, 'late')", '.exit'],
+    ["void (await tango.queue('empty')).take()"],
+    ["void list.push(1).then(() => process.nextTick(() => { throw new Error('late') }))"],
+    ['void list.push(1).then(() => Promise.reject())'],
+  ])
+    assert.is((await runShell(LIST, ...lines)).code, 1, lines[0]);
+  assert.is(
+    (await runShell(LIST, 'void list.set(500, 1).catch(() => {})', 'await tango.close()')).code,
+    0,
+  );
 });
 
 shell('rejects a store that is open without `processes`', async () => {

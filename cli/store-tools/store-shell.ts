@@ -3,21 +3,34 @@
 import { createInterface, type Key } from 'node:readline';
 import { type REPLServer, start } from 'node:repl';
 import { PassThrough } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import { interruptible, SIGNALS } from '../../common/interrupts.ts';
 // Use the package's bundle, from which the application's custom classes import their base class.
-import { open } from '../../index.ts';
+import { open, type Tango, TangoError } from '../../index.ts';
 import { canShare } from '../../runtime/store/files/network-file-systems.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
+
+interface Script {
+  readonly stop: AbortSignal;
+  /** Called if a statement or a callback throws. The REPL then prints the error. */
+  onError(): 'print';
+  hasFailed(): boolean;
+  /** Called after the last line, or after `.exit`. */
+  finish(): Promise<void>;
+}
 
 /** Without `useGlobal`, the REPL has its own `Map` and `Date`, which fail tangolog's `instanceof` tests. */
 const REPL_OPTIONS = { useGlobal: true, ignoreUndefined: true };
 
+export type ShellFlags = Partial<Record<'readOnly' | 'partial', boolean>>;
+
 /**
  * Runs the shell until its input ends or a signal arrives, and closes the log. Resolves to false if piped
- * input throws, ends within a statement, or is interrupted. Rejects like open(), or with
- * ERR_INVALID_ARGUMENT if there is no store.
+ * input throws, ends within a statement, or is interrupted. Rejects like open(), with ERR_INVALID_ARGUMENT if
+ * there is no store, or with ERR_ABORTED if piped input leaves a rejection unhandled.
  */
-export async function runShell(directory: string, readOnly: boolean): Promise<boolean> {
+export async function runShell(directory: string, flags: ShellFlags): Promise<boolean> {
+  const { readOnly = false, partial = false } = flags;
   // Reports a missing store with the same code as the other commands.
   new ReadOnlyStore(directory)[Symbol.dispose]();
   // A store does not record `historyBytes` or `compaction`, so any automatic trim could remove history that
@@ -33,7 +46,36 @@ export async function runShell(directory: string, readOnly: boolean): Promise<bo
     ? 'It is read-only, and does not show later changes'
     : 'Changes take effect at once';
   if (process.stdin.isTTY) console.log(`\`tango\` is the open log. ${mode}. Press Ctrl-D to exit.`);
-  return await interruptible(SIGNALS, process.stdin.isTTY ? readTerminal : readPipe);
+  const read = process.stdin.isTTY
+    ? readTerminal
+    : (stop: AbortSignal) => runScript(tango, partial, stop);
+  return await interruptible(SIGNALS, read);
+}
+
+/** Evaluates standard input, waits for the changes that it has begun, and closes the log. */
+async function runScript(tango: Tango, isPartial: boolean, stop: AbortSignal): Promise<boolean> {
+  let [hasThrown, hasRejection] = [false, false];
+  process.on('unhandledRejection', (reason) => {
+    hasRejection = true;
+    console.error('Uncaught', reason);
+  });
+  const onError = (): 'print' => {
+    hasThrown = true;
+    return 'print';
+  };
+  const hasFailed = (): boolean => hasThrown || (hasRejection && !isPartial);
+  const finish = async (): Promise<void> => {
+    // An async function that nobody awaits may begin its next change when one has ended.
+    do await tango.settled().then(() => setImmediate());
+    while (!tango.isSettled && !hasFailed() && !stop.aborted);
+    // Closing rejects the calls that still wait. Node reports that after the current task.
+    await tango.close();
+    await setImmediate();
+  };
+  const isComplete = await readPipe({ stop, onError, hasFailed, finish });
+  if (!hasRejection || isPartial) return isComplete && !hasThrown;
+  const text = 'a call that the script does not await was rejected, so changes may be missing';
+  throw new TangoError('ERR_ABORTED', `${text}; handle its error, or accept that with --partial`);
 }
 
 async function readTerminal(stop: AbortSignal): Promise<boolean> {
@@ -60,7 +102,7 @@ async function readTerminal(stop: AbortSignal): Promise<boolean> {
  * Evaluates standard input, and stops at the first error. It passes the lines to the REPL one at a time,
  * because the REPL would begin the next line while an `await` is pending.
  */
-async function readPipe(stop: AbortSignal): Promise<boolean> {
+async function readPipe({ stop, onError, hasFailed, finish }: Script): Promise<boolean> {
   const input = new PassThrough();
   const server = start({
     ...REPL_OPTIONS,
@@ -68,25 +110,29 @@ async function readPipe(stop: AbortSignal): Promise<boolean> {
     output: process.stdout,
     prompt: '',
     terminal: false,
+    handleError: onError,
   });
   let onEvaluated = (): void => {};
   // The REPL prompts once it has evaluated a line, or needs another line to complete the statement.
   server.prompt = () => onEvaluated();
   const evaluateLines = async (): Promise<boolean> => {
     for await (const line of createInterface({ input: process.stdin, crlfDelay: Infinity })) {
+      if (hasFailed()) return false;
       await new Promise<void>((resolve) => {
         onEvaluated = resolve;
         input.write(`${line}\n`);
       });
-      // The REPL prints an uncaught error, and assigns it to `_error`.
-      if (server.context._error !== undefined) return false;
+      if (hasFailed()) return false;
     }
     if (server.getPrompt() === '') return true;
     console.error('the input ends in the middle of a statement');
     return false;
   };
   try {
-    return await Promise.race([evaluateLines(), exitOf(server, stop).then(() => !stop.aborted)]);
+    const exited = exitOf(server, stop).then(() => !stop.aborted);
+    const isComplete = await Promise.race([evaluateLines(), exited]);
+    if (isComplete) await finish();
+    return isComplete && !stop.aborted;
   } finally {
     server.close();
   }

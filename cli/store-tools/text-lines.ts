@@ -6,6 +6,7 @@
 import { TextDecoder } from 'node:util';
 import { LineError } from '../../tango-objects/export/class-lines.ts';
 import { peek } from './export-source.ts';
+import { DATA_LENGTH_MAX, LineLimit } from './line-limit.ts';
 
 export interface TextLine {
   /** The line number, starting at 1. */
@@ -21,24 +22,26 @@ const SLICE_BYTES = 16 * 1024 * 1024;
 
 /**
  * Yields the non-empty lines of each chunk, because a promise per line would cost as much as parsing it.
- * `makeError` creates the error for a line that cannot be decoded. `checkStart` gets the start of a long
- * line whenever its length has doubled, until it returns true. It may throw a LineError.
+ * `makeError` creates the error for a line that is too long or cannot be decoded. `checkStart` gets the start
+ * of a long line whenever its length has doubled, until it returns true. It may throw a LineError.
  */
 export async function* textLines(
   source: AsyncIterable<Uint8Array>,
   makeError: (line: number, cause: LineError) => Error,
-  checkStart: (start: Buffer) => boolean = () => true,
+  checkStart?: (start: Buffer) => boolean,
 ): AsyncGenerator<TextLine[]> {
   const decoder = new TextDecoder('utf-8', DECODER_OPTIONS);
   let number = 0;
   let lines: TextLine[] = [];
   let parts: Uint8Array[] = [];
   let [partBytes, checkAtBytes] = [0, CHECKED_BYTES_MIN];
+  let limit: LineLimit | undefined;
   const endLine = (isEnded: boolean): void => {
     // A line without a terminator may be truncated, so ignore a partial character at its end.
     const whole = decode(decoder, parts.length === 1 ? parts[0] : Buffer.concat(parts), !isEnded);
     parts = [];
     partBytes = 0;
+    limit = undefined;
     checkAtBytes = CHECKED_BYTES_MIN;
     // JSON values cannot contain a raw carriage return, so a lone one is a line ending.
     for (const line of (whole.endsWith('\r') ? whole.slice(0, -1) : whole).split('\r')) {
@@ -63,8 +66,9 @@ export async function* textLines(
       }
       if (end < piece.length) parts.push(piece.subarray(end));
       partBytes += piece.length - end;
+      if (partBytes > DATA_LENGTH_MAX) (limit ??= new LineLimit()).check(parts);
       if (partBytes >= checkAtBytes)
-        checkAtBytes = checkStart(Buffer.concat(parts)) ? Infinity : 2 * partBytes;
+        checkAtBytes = checkStart?.(Buffer.concat(parts)) === false ? 2 * partBytes : Infinity;
       if (lines.length > 0) yield lines;
       lines = [];
     }

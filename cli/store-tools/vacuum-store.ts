@@ -16,14 +16,14 @@ export interface Vacuumed {
 }
 
 /** Rejects like open() and `tango.vacuum()`, or with ERR_INVALID_ARGUMENT if there is no store. */
-export async function vacuumStore(directory: string): Promise<Vacuumed> {
+export async function vacuumStore(directory: string, partial?: boolean): Promise<Vacuumed> {
   // Throws if there is no store, where open() would create one.
   new ReadOnlyStore(directory)[Symbol.dispose]();
   const fileBytes = (): number => statSync(join(directory, STORE_NAME)).size;
   const bytesBefore = fileBytes();
   // An automatic trim could remove entries of `log.append` before the vacuum refuses to.
   await using tango = await open({ directory, processes: canShare(directory), compaction: false });
-  const { skipped } = await tango.vacuum();
+  const { skipped } = await tango.vacuum({ partial });
   await tango.close();
   return { bytesBefore, bytes: fileBytes(), skipped };
 }

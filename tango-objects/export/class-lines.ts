@@ -29,7 +29,9 @@ export interface ObjectImporter {
   importLine(fields: Fields, nowMs: number): unknown;
   /** Called after the object's last line. */
   end?(): void;
-  /** Returns messages about lines that were left out or may be misleading. Called after end(). */
+  /** Returns messages about lines that the object has not retained. Called after end(). */
+  losses?(): string[];
+  /** Returns messages about lines that may be misleading. Called after end(). */
   notes?(): string[];
 }
 

@@ -1,7 +1,8 @@
 /** Generates the lines of `tangolog export` and `tango.export()` (docs/operations/store-tools.md). */
+import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
-import type { ObjectSource } from './class-lines.ts';
+import type { Fields, ObjectSource } from './class-lines.ts';
 import { classOfObject } from './classes.ts';
 import { type ExportedSizes, headerLine, trailerLine } from './export-marks.ts';
 import { formatLine } from './json-lines.ts';
@@ -37,10 +38,20 @@ export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
     let elements = 0;
     for await (const fields of lines) {
       elements++;
-      yield formatLine({ object: object.name, class: object.type, ...fields });
+      yield elementLine(object, fields);
     }
     if (elements === 0) yield formatLine({ object: object.name, class: object.type });
     count += Math.max(1, elements);
   }
   yield formatLine(trailerLine(count));
+}
+
+function elementLine({ name, type }: NamedObject, fields: Fields): string {
+  try {
+    return formatLine({ object: name, class: type, ...fields });
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause;
+    const text = `an element is too long for a line of JSON: object=${show(name)}`;
+    throw new TangoError('ERR_ENTRY_TOO_LARGE', `${text}; split it`, { cause, object: name });
+  }
 }

@@ -11,17 +11,17 @@ const FIRST = formatLine(headerLine({ ...SIZES, logBytes: 262_144 }));
 const [A, B, C] = ['a', 'b', 'c'].map((value) => formatLine({ object: 'm', class: 'list', value }));
 const LAST = formatLine(trailerLine(3));
 
-function notesOf(lines: readonly string[], isPartial = false): readonly string[] {
+function notesOf(lines: readonly string[]): readonly string[] {
   const found = new ExportMarks();
   let count = 0;
   for (const fields of lines.map(parseLine)) {
     if (isMark(fields)) found.read(fields);
     else count++;
   }
-  return found.check(count, isPartial);
+  return [...found.losses(count), ...(found.hasOldFormat ? [ENDLESS] : [])];
 }
 
-const ENDLESS = 'this export is from an earlier version, so a missing end cannot be detected';
+const ENDLESS = 'a missing end cannot be detected';
 
 for (const [what, lines, notes] of [
   ['unchanged', [FIRST, A, B, C, LAST], []],
@@ -33,16 +33,14 @@ for (const [what, lines, notes] of [
   ['concatenated', [FIRST, A, B, C, LAST, FIRST, A, formatLine(trailerLine(1))], []],
   ['sorted', [FIRST, A, B, C, LAST].sort(), []],
 ] as const) {
-  marks(`accepts an export: ${what}`, () => assert.equal(notesOf(lines), notes));
+  marks(`finds the losses of an export: ${what}`, () => assert.equal(notesOf(lines), notes));
 }
 
 const CUT = 'the end of the export is missing: the file is truncated, or the export did not finish';
 
-marks('accepts an export without its last line only with --partial', () => {
-  for (const lines of [[FIRST], [FIRST, A, B], [FIRST, A, B, C, LAST, FIRST, A]]) {
-    assert.throws(() => notesOf(lines), new RegExp(`^${CUT}; --partial imports what is there`));
-    assert.is(notesOf(lines, true)[0], CUT);
-  }
+marks('finds a missing last line', () => {
+  for (const lines of [[FIRST], [FIRST, A, B], [FIRST, A, B, C, LAST, FIRST, A]])
+    assert.equal(notesOf(lines), [CUT]);
 });
 
 marks('rejects an invalid first or last line', () => {

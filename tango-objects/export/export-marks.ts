@@ -4,7 +4,6 @@
  * exports, so a file may contain any number of headers and trailers, in any order.
  */
 import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
-import { TangoError } from '../../common/tango-error.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 
@@ -81,29 +80,24 @@ export class ExportMarks {
     return (isOldDefault ? sizes : { ...sizes, logBytes }) as OpenOptions;
   }
 
-  /**
-   * Returns warnings about lines that may be missing. Throws if a trailer is missing, unless `isPartial`
-   * is true. `lines` is the number of lines in the file, not counting headers and trailers.
-   */
-  check(lines: number, isPartial: boolean): string[] {
-    const notes: string[] = [];
-    if (this.#headerCount > this.#trailerCount) {
-      const text =
-        'the end of the export is missing: the file is truncated, or the export did not finish';
-      if (!isPartial) {
-        throw new TangoError('ERR_INVALID_ARGUMENT', `${text}; --partial imports what is there`);
-      }
-      notes.push(text);
-    }
-    if (this.#hasOldFormat) {
-      notes.push('this export is from an earlier version, so a missing end cannot be detected');
-    }
+  /** True if the end of an export may be missing, although nothing shows it. */
+  get hasOldFormat(): boolean {
+    return this.#hasOldFormat;
+  }
+
+  /** Describes what is missing. `lines` is the number of lines in the file, without headers and trailers. */
+  losses(lines: number): string[] {
+    const losses: string[] = [];
+    if (this.#headerCount > this.#trailerCount)
+      losses.push(
+        'the end of the export is missing: the file is truncated, or the export did not finish',
+      );
     if (lines < this.#declaredLines) {
       const [declared, found] = [this.#declaredLines, lines].map((count) =>
         count.toLocaleString('en-US'),
       );
-      notes.push(`the file has only ${found} of the export's ${declared} lines`);
+      losses.push(`the file has only ${found} of the export's ${declared} lines`);
     }
-    return notes;
+    return losses;
   }
 }

@@ -73,19 +73,21 @@ function importerOf(jobs: TangoJobs): ObjectImporter {
           : 'no earlier job with this key has "next"',
       );
     },
-    notes() {
-      const notes = Array.from(misleadingZones, (zone) => {
+    notes: () =>
+      Array.from(misleadingZones, (zone) => {
         return `the time zone ${zone} is ambiguous, and may not be the zone that you mean`;
-      });
+      }),
+    losses() {
+      const losses: string[] = [];
       const omitted = failedLines - jobs.stats().failed;
       if (omitted > 0) {
         const [count, total, max] = [omitted, failedLines, FAILED_MAX].map((number) =>
           number.toLocaleString('en-US'),
         );
-        notes.push(`left out ${count} of ${total} failed jobs: a queue retains the last ${max}`);
+        losses.push(`${count} of ${total} failed jobs do not fit: a queue retains the last ${max}`);
       }
-      if (queueLines > 1) notes.push(`only the last of ${queueLines} "queue" lines was used`);
-      return notes;
+      if (queueLines > 1) losses.push(`only the last of ${queueLines} "queue" lines can be used`);
+      return losses;
     },
   };
 }

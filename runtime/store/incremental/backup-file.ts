@@ -49,6 +49,8 @@ export interface ReadOptions {
   isWanted?(step: StepHeader): boolean;
   /** Receives the header of each step, and then its verified batches. */
   visit?(bytes: Uint8Array, step: StepHeader, batch?: FoundBatch): unknown;
+  /** If true, only the headers of the batches are read, and `visit` receives no batches. */
+  readonly skipsBatches?: boolean;
 }
 
 /** `last` is the last intact step that was read, and `next` is the step that was not wanted. */
@@ -87,17 +89,14 @@ export function encodeHeader(step: StepHeader): Buffer {
 export async function readSteps(
   handle: FileHandle,
   file: BackupFile,
-  { isWanted, visit }: ReadOptions,
+  { isWanted, visit, skipsBatches }: ReadOptions,
   onRead?: (bytes: number) => void,
 ): Promise<ReadResult> {
   let [buffer, bufferAt] = [Buffer.alloc(0), 0];
   const read = async (at: number, length: number): Promise<Buffer> => {
     if (at < bufferAt || at + length > bufferAt + buffer.length) {
       buffer = Buffer.alloc(Math.max(length, Math.min(READ_BYTES_MIN, file.bytes - at)));
-      // Missing and unreadable bytes remain zeros, which the checksums reject.
-      await handle.read(buffer, 0, buffer.length, (bufferAt = at)).catch((error) => {
-        if (error.code !== 'EIO') throw error;
-      });
+      await fill(handle, buffer, (bufferAt = at));
       onRead?.(buffer.length);
     }
     return buffer.subarray(at - bufferAt, at - bufferAt + length);
@@ -121,15 +120,28 @@ export async function readSteps(
     if (isWanted?.(step) === false) return { last, next: step };
     await visit?.(header, step);
     do {
-      const bytes = await read(at, (await batchHeader())?.bytes ?? 0);
-      const batch = new BatchReader(bytes, seed, 0).verifiedAt(0);
+      const batch = await batchHeader();
       if (batch?.first !== mark) return { last };
-      await visit?.(bytes, step, batch);
+      if (!skipsBatches) {
+        const bytes = await read(at, batch.bytes);
+        if (new BatchReader(bytes, seed, 0).verifiedAt(0) === undefined) return { last };
+        await visit?.(bytes, step, batch);
+      }
       [at, mark] = [at + batch.bytes, mark + batch.positions];
     } while (mark < step.end);
     last = step;
   }
   return { last };
+}
+
+/** Missing and unreadable bytes remain zeros, which the checksums reject. A mount may return short reads. */
+async function fill(handle: FileHandle, buffer: Buffer, at: number): Promise<void> {
+  try {
+    for (let [done, bytesRead] = [0, 1]; done < buffer.length && bytesRead > 0; done += bytesRead)
+      ({ bytesRead } = await handle.read(buffer, done, buffer.length - done, at + done));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EIO') throw error;
+  }
 }
 
 /**

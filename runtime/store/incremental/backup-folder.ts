@@ -6,6 +6,7 @@
 import * as fs from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { randomHex } from '../../../common/random.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { codeOf, UNSYNCABLE_CODES } from '../files/disk-folder.ts';
 import {
   type Ownership,
@@ -23,6 +24,7 @@ import {
   type ReadResult,
   readSteps,
 } from './backup-file.ts';
+import { JUMP_MS } from './step-times.ts';
 
 export type Write = (bytes: Uint8Array) => Promise<unknown>;
 
@@ -30,6 +32,8 @@ export type Write = (bytes: Uint8Array) => Promise<unknown>;
 export interface FolderContext {
   /** The paths of the files that were found damaged. */
   readonly damaged: Set<string>;
+  /** The time that expire() has last recorded. A full target may not even take an empty file. */
+  expiryAt?: number | undefined;
   /** Called whenever the file system has responded. */
   onProgress?(): void;
   /** Receives the size of each read. */
@@ -37,6 +41,7 @@ export interface FolderContext {
 }
 
 const TEMPORARY_NAME = /^[0-9a-f]{32}\.tmp$/;
+const EXPIRY_NAME = /^expiry-(\d+)\.tmp$/;
 /** A temporary file that has not been written for this long was left by a killed process. */
 const TEMPORARY_MS_MAX = 60_000;
 /** A run is merged at either size. At one small step per second, that leaves about 340 files per day. */
@@ -117,9 +122,12 @@ export class BackupFolder {
     return result;
   }
 
-  /** Creates the folder durably. Without `mayCreateParents`, it fails if the directory has vanished. */
-  async create(mayCreateParents: boolean, ownership?: Ownership): Promise<void> {
-    await makeFolder(this.path, mayCreateParents);
+  /** Creates the folder durably. Rejects if its directory is missing, as it is while a disk is not mounted. */
+  async create(ownership?: Ownership): Promise<void> {
+    await fs.mkdir(this.path, PRIVATE_FOLDER_MODE).catch((error) => {
+      if (codeOf(error) === 'ENOENT') throw noDirectoryError(dirname(this.path));
+      if (codeOf(error) !== 'EEXIST') throw error;
+    });
     if (ownership !== undefined) await this.#watch(shareFolder(this.path, ownership));
     for (let path = this.path; path !== dirname(path); path = dirname(path))
       await this.sync(dirname(path));
@@ -191,19 +199,25 @@ export class BackupFolder {
     }
   }
 
-  /** Removes the files that no state of the last `keepMs` needs. A time in the future is not trusted. */
+  /**
+   * Removes the files that no state of the last `keepMs` needs. The clock may be ahead, so a step only records
+   * its time in the name of an empty file. A later step removes the files if its clock has passed that time.
+   */
   async expire(nowMs: number, keepMs: number): Promise<void> {
-    const complete = this.complete();
-    const recent = complete.findIndex(({ time }) => time > nowMs - keepMs && time <= nowMs);
-    const oldest = complete.findLast(
-      ({ time }, i) => time <= nowMs - keepMs && (recent < 0 || i < recent),
-    );
-    const from = Math.max(0, this.files.indexOf(oldest!));
-    const needed = this.files
-      .slice(from)
-      .reduce((min, one) => Math.min(min, one.trimMark), Infinity);
-    for (const file of this.files.slice(0, from))
-      if (file.end <= needed) await this.#remove(this.pathOf(file));
+    const recorded = this.names.flatMap((name) => EXPIRY_NAME.exec(name)?.[1] ?? []).map(Number);
+    // If no earlier state is to be retained, no clock can remove too much.
+    const dueAt = keepMs === 0 ? nowMs : Math.min(...recorded, this.context.expiryAt ?? Infinity);
+    const due = dueAt <= nowMs ? this.#expiredAt(dueAt, keepMs) : { files: [], overdueMs: 0 };
+    // A clock that has jumped may stay wrong for many steps.
+    const isWaiting = due.files.length > 0 && due.overdueMs > JUMP_MS && nowMs < dueAt + keepMs;
+    if (!isWaiting) {
+      for (const file of due.files) await this.#remove(this.pathOf(file));
+      const hasMore = this.#expiredAt(nowMs, keepMs).files.length > due.files.length;
+      this.context.expiryAt = hasMore ? nowMs : undefined;
+      const pathOf = (time: number): string => join(this.path, `expiry-${time}.tmp`);
+      for (const time of recorded) await this.#remove(pathOf(time));
+      if (hasMore) await (await this.#watch(fs.open(pathOf(nowMs), 'a', PRIVATE_MODE))).close();
+    }
     for (const name of this.names.filter((one) => TEMPORARY_NAME.test(one))) {
       const stats = await fs.stat(join(this.path, name)).catch(ignoreMissing);
       if (stats && stats.mtimeMs < nowMs - TEMPORARY_MS_MAX)
@@ -224,6 +238,23 @@ export class BackupFolder {
     return this.context.damaged.size > 0 && this.context.damaged.has(this.pathOf(file));
   }
 
+  /** Returns the files that are not needed at `nowMs`, and since when. A time in the future is not trusted. */
+  #expiredAt(nowMs: number, keepMs: number): { files: BackupFile[]; overdueMs: number } {
+    const complete = this.complete();
+    let oldest: BackupFile | undefined;
+    for (const file of complete.filter(({ time }) => time <= nowMs)) {
+      if (file.time > nowMs - keepMs) break;
+      // A file that is dated before an earlier file may have been made within `keepMs`.
+      if (file.time >= (oldest?.time ?? 0)) oldest = file;
+    }
+    const from = Math.max(0, this.files.indexOf(oldest!));
+    const needed = this.files
+      .slice(from)
+      .reduce((min, one) => Math.min(min, one.trimMark), Infinity);
+    const files = this.files.slice(0, from).filter((file) => file.end <= needed);
+    return { files, overdueMs: nowMs - keepMs - (oldest?.time ?? 0) };
+  }
+
   #remove(path: string): Promise<void> {
     return this.#watch(fs.unlink(path).catch(ignoreMissing));
   }
@@ -238,13 +269,16 @@ function isMergeable({ steps, bytes, first, trimMark }: BackupFile): boolean {
   return steps === 1 && bytes <= MERGED_STEP_BYTES_MAX && first > trimMark;
 }
 
-/** Node's recursive mkdir hangs where directories cannot be created, as in `/proc`. */
-async function makeFolder(path: string, withParents: boolean): Promise<void> {
-  if (withParents && !(await fs.stat(dirname(path)).catch(ignoreMissing)) && dirname(path) !== path)
-    await makeFolder(dirname(path), true);
-  await fs
-    .mkdir(path, PRIVATE_FOLDER_MODE)
-    .catch((error) => codeOf(error) === 'EEXIST' || Promise.reject(error));
+function noDirectoryError(directory: string): TangoError {
+  const text = `the directory of an incremental backup must exist: directory=${directory}`;
+  const command =
+    process.platform === 'win32' ? `mkdir "${directory}"` : `mkdir -p ${shellWord(directory)}`;
+  const remedy = `check that its volume is mounted; before the first backup, run once: ${command}`;
+  return new TangoError('ERR_INVALID_ARGUMENT', `${text}; ${remedy}`);
+}
+
+function shellWord(text: string): string {
+  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 /** Another writer may remove a file at any time. */

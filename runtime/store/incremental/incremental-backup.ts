@@ -30,6 +30,8 @@ import { BackupFolder, type FolderContext, type Write } from './backup-folder.ts
 
 /** A pin ends after this time without progress, so that a stalled target cannot make the log grow. */
 const PIN_MS_MAX = 4000;
+/** A merge that fails may have filled the target for a moment, so it is not repeated in every step. */
+const STEPS_BETWEEN_ATTEMPTS = 16;
 
 /** This log's folder. `parent` is its newest file, unless the next step has to be a full copy. */
 interface Target {
@@ -42,8 +44,9 @@ export class IncrementalBackup {
   readonly #path: string;
   readonly #context: FolderContext;
   readonly #shape: StoreShape;
-  /** See BackupFile.source. */
+  /** See BackupFile.source. A file with any of `#sources` is this log's own. */
   readonly #source: number;
+  readonly #sources: readonly number[];
   #ownership: Ownership | undefined;
   #running: Promise<unknown> = Promise.resolve();
   #next: Promise<Position> | undefined;
@@ -56,6 +59,9 @@ export class IncrementalBackup {
   /** See StepHeader.trimmed. `trims` is a number that every trim of any kind increases. */
   #trimmed = { trims: -1, ranges: [] as Range[] };
   #unpin = (): void => {};
+  #stepsUntilMerge = 0;
+  /** See #tryUpkeep(). */
+  readonly #failing = new Set<string>();
 
   /** @param name Distinguishes a log in memory from all others. */
   constructor(log: BackupSource, path: string, name: string, onProgress: () => void) {
@@ -64,9 +70,12 @@ export class IncrementalBackup {
     this.#context = { damaged: new Set(), onProgress };
     const file =
       capabilities.hasDurableMark && fstatSync(sharedFile.descriptor(), { bigint: true });
-    // A copy of the store has its id, and may reuse its inode number.
-    const identity = file ? `${sharedFile.id} ${file.ino} ${file.birthtimeNs}` : name;
-    this.#source = capabilities.isRemote ? 0 : crc32(identity);
+    // A copy of the store has its id, and may reuse its inode number. Without statx(), Node reports the time
+    // of the last change as the birth time. In a new file, the two may also be equal.
+    const births = file && file.birthtimeNs !== file.ctimeNs ? [file.birthtimeNs, 0] : [0];
+    const identities = file ? births.map((ns) => `${sharedFile.id} ${file.ino} ${ns}`) : [name];
+    this.#sources = capabilities.isRemote ? [0] : identities.map((identity) => crc32(identity));
+    [this.#source] = this.#sources;
   }
 
   /** Resolves to the end of the backup (exclusive). All calls during one step share the next step. */
@@ -97,20 +106,43 @@ export class IncrementalBackup {
     const last = this.#last && (await BackupFolder.list(this.#last.path, this.#context));
     const { folder, parent } =
       (last && (await this.#recognize(last))) ?? (await this.#findTarget());
-    if (folder.files.length === 0) await folder.create(this.#last === undefined, this.#ownership);
+    if (folder.files.length === 0) await folder.create(this.#ownership);
     if (parent !== undefined) this.#last = { ...this.#last, path: folder.path, file: parent };
+    let isLonger = false;
     try {
       const file = await unlessOvertaken(() => this.#tryCopy(folder, parent));
       this.#unpin();
       this.#last = { path: folder.path, file, trims: this.#trimmed.trims };
-      if (file === parent) return file.end;
-      folder.files.push(file);
-      await folder.merge(this.#ownership);
+      isLonger = file !== parent;
+      if (isLonger) folder.files.push(file);
       return file.end;
     } finally {
+      if (isLonger && this.#stepsUntilMerge-- <= 0) {
+        if (!(await this.#tryUpkeep('merged', folder, () => folder.merge(this.#ownership))))
+          this.#stepsUntilMerge = STEPS_BETWEEN_ATTEMPTS;
+      }
       // Remove files even after a failure, because the target may be full.
-      await folder.expire(clockMs(), keepMs);
+      await this.#tryUpkeep('removed', folder, () => folder.expire(Math.floor(clockMs()), keepMs));
     }
+  }
+
+  /** The step does not depend on `work`, so only the first failure in a row is reported, as a warning. */
+  async #tryUpkeep(
+    what: string,
+    folder: BackupFolder,
+    work: () => Promise<void>,
+  ): Promise<boolean> {
+    try {
+      await work();
+      this.#failing.delete(what);
+    } catch (error) {
+      const text = `old files of the backup cannot be ${what}: folder=${folder.path}`;
+      const options = { type: 'TangoWarning', code: 'TANGO_BACKUP_UPKEEP_FAILED' };
+      if (!this.#failing.has(what))
+        process.emitWarning(`${text}: ${(error as Error).message}`, options);
+      this.#failing.add(what);
+    }
+    return !this.#failing.has(what);
   }
 
   /** Finds this log among the folders, newest first, or chooses the name of a new folder. */
@@ -143,9 +175,10 @@ export class IncrementalBackup {
     if (client.upstream && client.tail() < newest.end) await run(client.upstream.sync());
     if (client.tail() < newest.end) return undefined;
     const known = this.#last?.path === folder.path ? this.#last.file : undefined;
+    const isSameSource = this.#sources.includes(newest.source);
     if (known === undefined) await folder.checkSizes();
     if (known === undefined || nameOf(known) !== nameOf(newest)) {
-      const isOwn = newest.source === this.#source && (this.#source !== 0 || known !== undefined);
+      const isOwn = isSameSource && (this.#source !== 0 || known !== undefined);
       const chain = folder.chainOf(newest, newest.trimMark);
       const from = isOwn ? this.#comparable(chain, known) : await startOfState(folder, chain);
       const found = from && (await this.#read(from.first, newest.end, from.before));
@@ -155,7 +188,7 @@ export class IncrementalBackup {
       await folder.sync();
       if (found?.after !== newest.after) return { folder };
     }
-    const canContinue = newest.source === this.#source && folder.complete().at(-1) === newest;
+    const canContinue = isSameSource && folder.complete().at(-1) === newest;
     return { folder, parent: canContinue ? newest : undefined };
   }
 

@@ -1,8 +1,9 @@
 /** `tangolog restore`: joins the files of an incremental backup into a store. */
-import { clockMs, isoTime } from '../../../common/dates.ts';
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { randomBelow } from '../../../common/random.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { count, humanise } from '../../../common/text/numbers.ts';
+import { humanise } from '../../../common/text/numbers.ts';
 import type { ReportProgress } from '../../../common/text/progress.ts';
 import { writeNewStore } from '../backup.ts';
 import { codeOf } from '../files/disk-folder.ts';
@@ -11,26 +12,25 @@ import { type OpenFile, writeFully } from '../files/file-system.ts';
 import { Absent, BatchReader, type FoundBatch } from '../format/batch.ts';
 import { NO_CONTENTS } from '../format/store-scanner.ts';
 import { encodeShape, ID_END } from '../format/store-shape.ts';
-import { directoryError } from '../locks/store-directory.ts';
+import { busyHolderOf } from '../locks/directory-holder.ts';
+import {
+  BACKUP_FOLDER,
+  directoryError,
+  hasStore,
+  waitForDirectory,
+} from '../locks/store-directory.ts';
 import { withoutSync } from '../store-copy.ts';
 import { StoreRewriter } from '../store-rewriter.ts';
-import { type BackupFile, nameOf, namesEndingAt, type StepHeader } from './backup-file.ts';
-import { BackupFolder } from './backup-folder.ts';
+import type { StepHeader } from './backup-file.ts';
+import { BackupFolder, ignoreMissing } from './backup-folder.ts';
+import { chooseState, describe, type State, withAge } from './choose-state.ts';
 
-/** A step, and the files with its positions, newest first. */
-interface State {
-  readonly step: StepHeader;
-  readonly chain: readonly BackupFile[];
-}
-
-/** A gap this close to the newest intact step is taken for an interrupted copy of the folder. */
-const LOST_MS_MAX = 60_000;
 /** A backup in progress may remove a file that the restore has listed. */
 const ATTEMPTS_MAX = 3;
 
 /**
- * Writes the newest state up to `atMs` to a new store, and resolves to a text report. Without `to`, the
- * report lists the times that can be restored, according to the names of the files.
+ * Writes the state of `atMs` to a new store, and resolves to a text report. Without `to`, the report lists the
+ * times that can be restored. See chooseState() for the errors.
  */
 export async function restore(from: string, to?: string, atMs = Infinity, report?: ReportProgress) {
   for (let attempt = 1; ; attempt++) {
@@ -48,25 +48,46 @@ async function tryRestore(folders: BackupFolder[], to: string | undefined, atMs:
   if (to === undefined) return list;
   const several = 'the directory has the backups of several logs; pass one of these folders';
   if (folders.length > 1) throw new TangoError('ERR_INVALID_ARGUMENT', `${several}:\n${list}`);
-  const isTooEarly = atMs < folder.complete()[0]?.time;
-  const { state, gap, isCut } = await chooseState(folder, atMs);
-  if (state === undefined && isTooEarly) {
-    const text = `the backup has no state for that time; it has ${list}`;
-    throw new TangoError('ERR_INVALID_ARGUMENT', text);
-  }
-  if (state === undefined || (gap && gap.step.time - state.step.time > LOST_MS_MAX)) {
-    const damaged = folder.files.findLast((file) => folder.isDamaged(file));
-    const which = damaged ? nameOf(damaged) : namesEndingAt(gap?.chain.at(-1)?.first ?? 0);
-    const text = `a file of the backup is missing or damaged: folder=${folder.path}, file=${which}`;
-    const other = state && `restore the state before it with --at ${isoTime(state.step.time)}`;
-    const remedy = `copy it again, or ${other ?? 'use another backup'}`;
-    throw new TangoError('ERR_CORRUPT', `${text}; ${remedy}`);
-  }
+  const state = await chooseState(folder, atMs);
   const ownership = ownershipOfCopy(folder.pathOf(state.chain[0]), to);
   await writeNewStore(to, (file) => writeStore(folder, state, file), ownership);
-  const report = `restored the state of ${withAge(state.step.time)} to ${to}`;
-  const note = 'note: the next changes are in a missing or damaged file; the backup ends at';
-  return isCut ? `${report}\n${note} ${isoTime(folder.files.at(-1)!.time)}` : report;
+  return `restored the state of ${withAge(state.step.time)} to ${to}`;
+}
+
+/**
+ * Like restore(), unless `to` has a store, or no step has been made into `from`. That directory must exist,
+ * and must not have other files: the service would start empty if a volume were missing, or a path wrong.
+ */
+export async function restoreIfMissing(
+  from: string,
+  to: string,
+  atMs?: number,
+  report?: ReportProgress,
+) {
+  while (!hasStore(to)) {
+    try {
+      if (await isEmpty(from)) return `nothing to restore: the backup is empty: directory=${from}`;
+      return await restore(from, to, atMs, report);
+    } catch (error) {
+      if (hasStore(to)) break;
+      if (busyHolderOf(error) === undefined) throw directoryError(from, error);
+      // Several containers may start at once. The service of the first may have opened the store already.
+      const locked = await waitForDirectory(to, ['backup']).catch((reason) => {
+        if (!hasStore(to)) throw reason;
+      });
+      await locked?.lock.release();
+    }
+  }
+  return `nothing to restore: the store exists: directory=${to}`;
+}
+
+async function isEmpty(directory: string): Promise<boolean> {
+  const names = await readdir(directory).catch(ignoreMissing);
+  const own = names?.filter((name) => !name.startsWith('.') && name !== 'lost+found');
+  if (!own?.every((name) => BACKUP_FOLDER.test(name))) return false;
+  // A first step that was interrupted leaves a subfolder with a temporary file.
+  const lists = await Promise.all(own.map((name) => readdir(join(directory, name))));
+  return lists.flat().every((name) => name.endsWith('.tmp'));
 }
 
 /** Resolves to the folders of the logs, newest first. Rejects with ERR_NO_STORE if there is none. */
@@ -80,51 +101,6 @@ export async function logsIn(directory: string, report?: ReportProgress): Promis
   if (folders.length > 0) return folders;
   const text = `there is no such directory, or no incremental backup in it: directory=${directory}`;
   throw new TangoError('ERR_NO_STORE', `${text}; check the path`);
-}
-
-function withAge(time: number): string {
-  return `${isoTime(time)} (${count(Math.round((clockMs() - time) / 1000), 'second')} old)`;
-}
-
-export function describe(folder: BackupFolder): string {
-  const [all, last] = [folder.complete(), folder.complete().at(-1)];
-  const range = last && `${isoTime(all[0].time)} to ${withAge(last.time)}, position ${last.end}`;
-  return `${folder.path}: ${range ?? 'no complete state'}`;
-}
-
-/**
- * Finds the newest step up to `atMs` whose positions are all in intact files. `gap` is the newest intact step
- * that lacks a file, and `isCut` is true if the step after the chosen one is missing or damaged.
- */
-async function chooseState(folder: BackupFolder, atMs: number) {
-  const [verified, disconnected] = [new Set<BackupFile>(), new Set<BackupFile>()];
-  const areIntact = async (files: readonly BackupFile[]): Promise<boolean> => {
-    for (const file of files.filter((one) => !verified.has(one))) {
-      if ((await folder.read(file)).last?.end !== file.end) return false;
-      verified.add(file);
-    }
-    return true;
-  };
-  let [state, gap]: (State | undefined)[] = [];
-  let resumesAt = 0;
-  for (const file of folder.files.toReversed()) {
-    // A damaged merged file may end earlier than its name says, so the search continues below it.
-    if (state !== undefined && file.end <= state.step.end) break;
-    if (disconnected.has(file)) continue;
-    const { last: step, next } = await folder.read(file, { isWanted: ({ time }) => time <= atMs });
-    if (next !== undefined) resumesAt = next.first === next.trimMark ? 0 : next.first;
-    else if (step?.end !== file.end) resumesAt = Infinity;
-    if (step === undefined || step.end <= (state?.step.end ?? -1)) continue;
-    let chain: BackupFile[];
-    do chain = folder.chainOf(file, step.trimMark);
-    while (!(await areIntact(chain.slice(1))));
-    if (chain[chain.length - 1].first <= step.trimMark) state = { step, chain };
-    else {
-      [gap, resumesAt] = [gap ?? { step, chain }, Infinity];
-      for (const one of chain) disconnected.add(one);
-    }
-  }
-  return { state, gap, isCut: resumesAt > (state?.step.end ?? 0) };
 }
 
 /** Writes the positions from the trim mark of a step to its end, as a cleanly closed store. */

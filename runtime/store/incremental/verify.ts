@@ -6,7 +6,8 @@ import type { ReportProgress } from '../../../common/text/progress.ts';
 import { directoryError } from '../locks/store-directory.ts';
 import { type BackupFile, nameOf, namesEndingAt } from './backup-file.ts';
 import { BackupFolder, ignoreMissing } from './backup-folder.ts';
-import { describe, logsIn } from './restore.ts';
+import { describe } from './choose-state.ts';
+import { logsIn } from './restore.ts';
 
 const REMEDY = 'copy them again, or move their folder away so that a step makes a full copy';
 const NOTE = '\nnote: the oldest files are unusable; they have expired, or a file is missing';

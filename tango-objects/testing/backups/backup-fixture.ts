@@ -2,6 +2,7 @@
 import * as fs from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Test } from 'uvu';
+import * as assert from 'uvu/assert';
 import { type BackupFile, parseName } from '../../../runtime/store/incremental/backup-file.ts';
 import { restore } from '../../../runtime/store/incremental/restore.ts';
 import { verifyBackup } from '../../../runtime/store/incremental/verify.ts';
@@ -32,6 +33,7 @@ export function filesIn(backup: string): string[] {
   return fs
     .readdirSync(backup)
     .flatMap((log) => fs.readdirSync(join(backup, log)).map((name) => join(backup, log, name)))
+    .filter((path) => !basename(path).startsWith('expiry-'))
     .sort();
 }
 
@@ -71,16 +73,27 @@ export async function readRestored<T>(
   }
 }
 
-/** Resolves to `n` in the restored store, as in `7` or `'7, with a note'`, or to the error as text. */
+/** Resolves to `n` in the restored store, or to the error as text. */
 export async function restored(backup: string, ms = Infinity): Promise<unknown> {
   const read = async (tango: Tango) => (await tango.map('map')).get('n');
   try {
-    const { report, found } = await readRestored(backup, read, START_MS + ms);
-    return report.includes('\nnote: ') ? `${found}, with a note` : found;
+    return (await readRestored(backup, read, START_MS + ms)).found;
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     return `${code}: ${message}`;
   }
+}
+
+/** Returns the times of the `--at` flags that an error recommends. */
+export function offeredTimes(error: unknown): number[] {
+  return Array.from(String(error).matchAll(/--at (\S+Z)/g), ([, time]) => Date.parse(time));
+}
+
+/** Checks that a restore fails with ERR_CORRUPT, and resolves to `n` with the `--at` that accepts the loss. */
+export async function restoredWithLoss(backup: string, ms = Infinity): Promise<unknown> {
+  const error = String(await restored(backup, ms));
+  assert.match(error, /^ERR_CORRUPT: .* accept the loss .* --at \S+$/);
+  return restored(backup, offeredTimes(error)[0] - START_MS);
 }
 
 /** Resolves to the names of the files that a verification finds missing or damaged. */

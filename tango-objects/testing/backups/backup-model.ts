@@ -13,6 +13,8 @@ export interface Task {
   readonly keepMs: number;
   /** If false, the process only makes steps. */
   readonly isWriter: boolean;
+  /** If true, the clock is wrong by years during some steps, which are not reported. */
+  readonly hasWrongClocks: boolean;
 }
 
 /** A finished step. At the time `atMs`, the backup had the state after a transaction from `min` to `max`. */

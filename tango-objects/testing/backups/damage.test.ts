@@ -14,6 +14,7 @@ import {
   problemsIn,
   readRestored,
   restored,
+  restoredWithLoss,
   START_MS,
   STEP,
   steps,
@@ -81,7 +82,7 @@ async function check(backup: string, numbers: Map<number, number>, atMs: number,
   assert.is(result.found, numbers.get(time), result.report);
   const wanted = Math.max(...[...numbers.keys()].filter((one) => one <= atMs));
   assert.ok(time <= wanted, result.report);
-  if (time < wanted && !isLast) assert.match(result.report, /\nnote: .*missing or damaged/);
+  assert.ok(time === wanted || isLast, result.report);
   return time;
 }
 
@@ -109,22 +110,27 @@ for (const fault of ['missing', 'truncated', 'damaged'])
         // The oldest file may have expired.
         const isUnused = fault === 'missing' && (isLast || first === end || i === 0);
         assert.equal(await problemsIn(backup), isUnused ? [] : [name], `file ${i}`);
-        for (const atMs of steps > 1 ? [time, time - STEP_MS] : [time])
+        for (const atMs of steps > 1 ? [time, time - STEP_MS, time - 1] : [time + (i % 2)])
           await check(backup, numbers, atMs, isLast || (fault === 'missing' && first === end));
         fs.writeFileSync(file, bytes);
       }
     }
-    assert.equal([...outcomes].sort(), ['earlier', 'error', 'newest']);
+    assert.equal([...outcomes].sort(), [
+      ...(fault === 'missing' ? ['earlier'] : []),
+      'error',
+      'newest',
+    ]);
   });
 
-test('a gap costs at most 60 seconds without an error', async () => {
+test('even a gap of a second is an error', async () => {
   const backup = temporaryDirectory();
-  await steps(await logs.openWithThreads(), backup, 1, 6, 20_000);
+  await steps(await logs.openWithThreads(), backup, 1, 6);
   const files = filesIn(backup);
   fs.rmSync(files[3]);
-  assert.is(await restored(backup), '3, with a note');
+  assert.is(await restoredWithLoss(backup), 3);
+  assert.is(await restoredWithLoss(backup, 4500), 3);
   fs.rmSync(files[2]);
-  assert.match(String(await restored(backup)), /^ERR_CORRUPT: .* --at 2030-01-01T00:00:40.000Z$/);
+  assert.match(String(await restored(backup)), /^ERR_CORRUPT: .* --at 2030-01-01T00:00:02.000Z$/);
   fs.rmSync(files[0]);
   assert.match(String(await restored(backup)), /^ERR_CORRUPT: .* or use another backup$/);
 });
@@ -134,7 +140,25 @@ test('an unreadable sector counts as damage', async () => {
   await steps(await logs.openWithThreads(), target.path, 1, 3);
   let reads = 0;
   target.before = (call) => call === 'read' && reads++ === 0 && Promise.reject(systemError('EIO'));
-  assert.is(await restored(target.path), '2, with a note');
+  assert.match(String(await restored(target.path)), /^ERR_CORRUPT: .* --at \S+02.000Z$/);
+});
+
+test('short reads change nothing', async () => {
+  const [tango, backup] = [await logs.openWithThreads(), temporaryDirectory()];
+  await steps(tango, backup, 1, 4);
+  await tango.vacuum();
+  await steps(tango, backup, 5, 22);
+  await using handle = await fs.promises.open(filesIn(backup)[0]);
+  const [prototype, { read }] = [Object.getPrototypeOf(handle), handle];
+  prototype.read = function (bytes: Buffer, at: number, length: number, position: number) {
+    return Reflect.apply(read, this, [bytes, at, Math.min(length, 50), position]);
+  };
+  try {
+    const found = [await restored(backup), await restored(backup, 3500), await problemsIn(backup)];
+    assert.equal(found, [22, 3, []]);
+  } finally {
+    prototype.read = read;
+  }
 });
 
 test('the files of two logs that have diverged are never combined', async () => {
@@ -146,10 +170,10 @@ test('the files of two logs that have diverged are never combined', async () => 
   const [ours, theirs] = backups.map(filesIn);
   // The contents of another file have our name.
   fs.copyFileSync(theirs[1], ours[1]);
-  assert.is(await restored(backups[0]), '1, with a note');
+  assert.is(await restoredWithLoss(backups[0]), 1);
   // Another file has the range of ours.
   fs.renameSync(ours[1], ours[1].replace(/\d{16}.*$/, /\d{16}.*$/.exec(theirs[1])![0]));
-  assert.is(await restored(backups[0]), '12, with a note');
+  assert.is(await restoredWithLoss(backups[0]), 12);
 });
 
 test('the next step repairs a missing file, and the first step after open a truncated one', async () => {
@@ -175,7 +199,7 @@ test('the last complete state never expires', async () => {
   fs.rmSync(filesIn(target.path)[1]);
   target.before = (call) => call === 'writeFile' && Promise.reject(systemError('ENOSPC'));
   assert.is(await codeOf(tango.backup(target.path, { ...STEP, keepMs: 0 })), 'ERR_DISK_FULL');
-  assert.is(await restored(target.path), '1, with a note');
+  assert.is(await restoredWithLoss(target.path), 1);
 });
 
 test('a restore starts again if a step removes a file that it has listed', async () => {

@@ -5,9 +5,13 @@ import { sleep } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
 import { changesOf, type FinishedStep, mapsOf, type Task } from './backup-model.ts';
 
-const { seed, round, options, backup, keepMs, isWriter } = JSON.parse(process.argv[2]) as Task;
+const { seed, round, options, backup, keepMs, isWriter, hasWrongClocks } = JSON.parse(
+  process.argv[2],
+) as Task;
 const random = new Random(seed, `${round} ${isWriter}`);
-let [acknowledged, begun] = [0, 0];
+let [acknowledged, begun, clockErrorMs] = [0, 0, 0];
+const [YEAR_MS, realNow] = [365 * 86_400_000, Date.now];
+Date.now = () => realNow() + clockErrorMs;
 
 type Maps = Awaited<ReturnType<typeof mapsOf>>;
 
@@ -25,20 +29,24 @@ async function main(): Promise<void> {
 }
 
 async function makeSteps(tango: Tango, maps: Maps): Promise<never> {
-  for (; ; await sleep(random.below(4))) {
+  for (let [end, before] = [Infinity, 0]; ; await sleep(random.below(4))) {
     const min = isWriter ? acknowledged : lastIn(maps);
+    const isWrong = hasWrongClocks && random.chance(0.15);
+    clockErrorMs = isWrong ? random.pick([-8, 16]) * YEAR_MS : 0;
     try {
-      await tango.backup(backup, { incremental: true, keepMs });
+      [before, end] = [end, await tango.backup(backup, { incremental: true, keepMs })];
     } catch (error) {
       // Trims may overtake all attempts of a step.
       if ((error as { code?: string }).code === 'ERR_TRIMMED') continue;
       throw error;
     }
+    // A step without changes leaves them under the time of the step before it.
+    if (isWrong || (hasWrongClocks && end <= before)) continue;
     // A step that begins later must get a later time than this one.
     const atMs = Date.now();
     while (Date.now() <= atMs) await sleep(1);
-    const step: FinishedStep = { min, atMs, max: options.processes ? lastIn(maps) + 1 : begun };
-    writeSync(1, `${JSON.stringify(step)}\n`);
+    const finished: FinishedStep = { min, atMs, max: options.processes ? lastIn(maps) + 1 : begun };
+    writeSync(1, `${JSON.stringify(finished)}\n`);
   }
 }
 

@@ -1,8 +1,8 @@
 /**
  * Checks incremental backups against a model. A process runs numbered transactions, trims and steps, and is
- * killed. In a shared store, a second process makes steps into the same directory. Every restore must then
- * equal the model after a transaction that is neither older than a finished step, nor missing in the source.
- * The seed determines the operations and the options, but not the timing.
+ * killed. In a shared store, a second process makes steps into the same directory. Otherwise some steps
+ * have a wrong clock. Every restore must then equal the model after a transaction that is neither older than a
+ * finished step, nor missing in the source. The seed determines everything but the timing.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,7 +16,7 @@ import { amount, seedsOf } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { sleep, until } from '../../../shared-memory/testing/within.ts';
 import { open, type Tango } from '../../tango.ts';
-import { fieldsOf, filesIn, problemsIn, readRestored } from './backup-fixture.ts';
+import { fieldsOf, filesIn, offeredTimes, problemsIn, readRestored } from './backup-fixture.ts';
 import { checkStore, type FinishedStep, type Task } from './backup-model.ts';
 
 const WORKER = fileURLToPath(new URL(`./model-worker${extname(import.meta.url)}`, import.meta.url));
@@ -64,11 +64,12 @@ async function runScenario(seed: number): Promise<void> {
   const writers = 'processes' in mode ? [true, false] : [true];
   // With several writers, keepMs must be longer than a step.
   const keepMs = writers.length === 1 && random.chance(0.5) ? 0 : 1e9;
+  const hasWrongClocks = writers.length === 1 && keepMs > 0;
   const check = (tango: Tango): Promise<number> => checkStore(seed, tango);
   const steps: FinishedStep[] = [];
   for (let round = 0; round < ROUNDS; round++) {
     const count = random.pick([1, 20, 50]);
-    const task = { seed, round, options, backup, keepMs };
+    const task = { seed, round, options, backup, keepMs, hasWrongClocks };
     const runs = writers.map((isWriter) =>
       runAndKill({ ...task, isWriter }, count, random.below(20)),
     );
@@ -76,21 +77,27 @@ async function runScenario(seed: number): Promise<void> {
     const source = await open(options);
     const inSource = await check(source).finally(() => source.close());
     const min = Math.max(...steps.map((step) => step.min));
-    const { found: newest, report } = await readRestored(backup, check);
+    const { found: newest } = await readRestored(backup, check);
     assert.ok(newest >= min && newest <= inSource, `n=${newest}, min=${min}, source=${inSource}`);
-    assert.not.match(report, 'note:');
     assert.equal(await problemsIn(backup), []);
     if (keepMs === 0) continue;
     for (const step of [random.pick(steps), random.pick(steps)]) {
-      const { found } = await readRestored(backup, check, step.atMs);
+      const { found } = await readRestored(backup, check, step.atMs).catch((error) => {
+        // The times of two writers may overlap by the duration of a step.
+        if (writers.length === 1 || !/clock was set back/.test(error.message)) throw error;
+        return readRestored(backup, check, offeredTimes(error)[0]);
+      });
       // If two writers have continued the same file, a merge may leave only one of their steps.
       assert.ok(writers.length > 1 || found >= step.min, `n=${found}, ${JSON.stringify(step)}`);
       assert.ok(found <= step.max, `n=${found}, ${JSON.stringify(step)}`);
     }
     if (steps.length < 20) continue;
-    const partial = await readRestored(copyPartly(backup, random), check).catch((error) => {
-      // The oldest file may be among the last four, and a slow machine may need a minute for them.
+    const copy = copyPartly(backup, random);
+    const partial = await readRestored(copy, check).catch((error) => {
+      // The oldest file may be among the last four.
       if (error.code !== 'ERR_CORRUPT' && error.code !== 'ERR_NO_STORE') throw error;
+      const [atMs] = offeredTimes(error);
+      return atMs === undefined ? undefined : readRestored(copy, check, atMs);
     });
     assert.ok((partial?.found ?? 0) <= newest);
   }

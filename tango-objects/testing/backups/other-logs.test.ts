@@ -1,5 +1,6 @@
 /** Tests which logs may continue the folder of an incremental backup. */
 import * as fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
@@ -165,8 +166,36 @@ test('a copy of a replacement does not outrank the good copy on another machine'
     await withLog({ directory: temporaryDirectory() }, (tango) => steps(tango, near, 1, last));
     fs.cpSync(near, far, { recursive: true });
     fs.rmSync(near, { recursive: true });
+    fs.mkdirSync(near);
   }
   assert.match(String(await restored(far)), /^ERR_INVALID_ARGUMENT: .*several logs/);
+});
+
+/** Lets Node report the time of the last change as the birth time, as it does without statx(). */
+async function withoutBirthTime(run: () => Promise<unknown>): Promise<void> {
+  const [calls, { fstatSync }] = [process.getBuiltinModule('node:fs'), fs];
+  calls.fstatSync = ((...args: [number]) => {
+    const stats = fstatSync(...args) as unknown as fs.BigIntStats;
+    return Object.assign(stats, { birthtimeNs: stats.ctimeNs });
+  }) as never;
+  syncBuiltinESMExports();
+  await run().finally(() => {
+    calls.fstatSync = fstatSync;
+    syncBuiltinESMExports();
+  });
+}
+
+test('continues after a restart and a vacuum without a birth time, and once it has one', async () => {
+  const [directory, backup] = [temporaryDirectory(), temporaryDirectory()];
+  const run = (n: number) =>
+    withLog({ directory }, async (tango) => {
+      await set(tango, 0);
+      await tango.vacuum();
+      await steps(tango, backup, n);
+    });
+  await withoutBirthTime(() => run(1).then(() => run(2)));
+  await run(3);
+  assert.equal([fs.readdirSync(backup).length, await restored(backup)], [1, 3]);
 });
 
 test.run();

@@ -1,10 +1,12 @@
 /** Cuts the power of an incremental backup's target, or makes it fail, at each of its calls. */
+
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
 import { Random } from '../../../actors/simulation/random.ts';
 import { amount, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
+import { warningsOf } from '../support/warnings.ts';
 import {
   backupSuite,
   clock,
@@ -12,6 +14,7 @@ import {
   filesIn,
   problemsIn,
   restored,
+  START_MS,
   STEP,
   steps,
 } from './backup-fixture.ts';
@@ -102,9 +105,36 @@ test('a full target still loses its old files', async () => {
   await steps(tango, target.path, 1);
   await tango.vacuum();
   await steps(tango, target.path, 2);
-  target.before = (call) => call === 'writeFile' && Promise.reject(systemError('ENOSPC'));
+  // Not even an empty file can be created.
+  target.before = (call) => call === 'open' && Promise.reject(systemError('ENOSPC'));
   assert.is(await codeOf(steps(tango, target.path, 3, 3, 1e9)), 'ERR_DISK_FULL');
+  assert.is(await codeOf(steps(tango, target.path, 4)), 'ERR_DISK_FULL');
+  target.before = () => {};
   assert.equal([filesIn(target.path).length, await restored(target.path)], [1, 2]);
+});
+
+test('a failed merge or removal warns once, does not fail its step, and is repeated', async () => {
+  using target = new WatchedTarget();
+  const tango = await logs.openWithThreads();
+  await steps(tango, target.path, 1, 4);
+  await tango.vacuum();
+  await steps(tango, target.path, 5, 19);
+  // Only a merge reads files.
+  let merges = 0;
+  target.before = (call) => call === 'read' && ++merges && Promise.reject(systemError('ENOSPC'));
+  const warnings = (run: () => unknown) => warningsOf('TANGO_BACKUP_UPKEEP_FAILED', run);
+  assert.is((await warnings(() => steps(tango, target.path, 20, 40))).length, 1);
+  assert.is(merges, 2);
+  target.before = () => {};
+  assert.equal([await restored(target.path), await problemsIn(target.path)], [40, []]);
+  await steps(tango, target.path, 41, 56);
+  assert.is(fieldsOf(filesIn(target.path)[1]).steps, 3);
+  target.before = (call) => call === 'unlink' && Promise.reject(systemError('EPERM'));
+  const step = () => tango.backup(target.path, { ...STEP, keepMs: 0 });
+  assert.is((await warnings(() => step().then(step))).length, 1);
+  target.before = () => {};
+  await step();
+  assert.is(fieldsOf(filesIn(target.path)[0]).time, START_MS + 5000);
 });
 
 test.run();

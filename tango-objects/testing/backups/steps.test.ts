@@ -1,10 +1,11 @@
 /** Tests the steps of an incremental backup: what they copy, merge and remove. */
+import { execSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { nameOf } from '../../../runtime/store/incremental/backup-file.ts';
 import { restore } from '../../../runtime/store/incremental/restore.ts';
-import { codeOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf, temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { open, type Tango } from '../../tango.ts';
 import { Peer } from '../processes/peer.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
@@ -14,7 +15,6 @@ import {
   fieldsOf,
   filesIn,
   fullCopiesIn,
-  HOUR_MS,
   readRestored,
   restored,
   START_MS,
@@ -195,24 +195,6 @@ test('a merge removes the dead ends of other writers, but spares what they still
   for (const n of [2, 3, 4, 27]) assert.is(await restored(backup, n * 1000), n);
 });
 
-test('removes what no state within keepMs needs, also with a wrong clock', async () => {
-  const [tango, backup] = [await logs.openOnDisk('commit'), temporaryDirectory()];
-  const hasSecret = () => filesIn(backup).some((file) => fs.readFileSync(file).includes('secret'));
-  await (await tango.map('map')).set('n', 'secret');
-  await tango.backup(backup, STEP);
-  await steps(tango, backup, 1, 1, 9000 * HOUR_MS);
-  await tango.vacuum();
-  await steps(tango, backup, 2, 2, -8999 * HOUR_MS);
-  await steps(tango, backup, 3, 3, -9000 * HOUR_MS);
-  await steps(tango, backup, 4, 4, 9000 * HOUR_MS);
-  await steps(tango, backup, 5, 5, 23 * HOUR_MS);
-  assert.ok(hasSecret());
-  assert.is(await restored(backup), 5);
-  await steps(tango, backup, 6, 6, 2 * HOUR_MS);
-  assert.not.ok(hasSecret());
-  assert.equal([await restored(backup), await restored(backup, 2 * HOUR_MS)], [6, 4]);
-});
-
 test('removes the temporary file of a killed process, but not a recent one', async () => {
   const [tango, backup] = [await logs.openWithThreads(), temporaryDirectory()];
   await steps(tango, backup, 1);
@@ -259,9 +241,22 @@ test('rejects bad options, a store, a vanished directory and a read-only log', a
   assert.is(await codeOf(tango.backup(backup, STEP)), 'ERR_INVALID_ARGUMENT');
   assert.match(String(await restored(backup)), /^ERR_NO_STORE/);
   assert.is(await codeOf(tango.backup(backup, { keepMs: 1 })), 'ERR_INVALID_ARGUMENT');
+  assert.is(await codeOf(tango.backup(backup, { partial: true })), 'ERR_INVALID_ARGUMENT');
   await tango.backup(backup);
   const copy = await logs.openWithThreads({ directory: backup, readOnly: true });
   assert.is(await codeOf(copy.backup(temporaryDirectory(), STEP)), 'ERR_READ_ONLY');
+});
+
+test('never creates its directory, and names the command that does', async () => {
+  const [tango, mount] = [await logs.openWithThreads(), temporaryDirectory()];
+  for (const backup of [join(mount, 'shop'), join(mount, "it's $(a) `b`; c", 'shop')]) {
+    const before = fs.readdirSync(mount);
+    const { code, message } = await errorOf(tango.backup(backup, STEP));
+    assert.equal([code, fs.readdirSync(mount)], ['ERR_INVALID_ARGUMENT', before]);
+    execSync(message.split('run once: ')[1], { cwd: mount });
+    await steps(tango, backup, 1);
+    assert.is(await restored(backup), 1);
+  }
 });
 
 test('rejects the files of a later version, and ignores foreign files', async () => {

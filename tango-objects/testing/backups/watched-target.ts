@@ -19,7 +19,7 @@ const HANDLE_CALLS = ['chmod', 'chown', 'close', 'datasync', 'read', 'stat', 'sy
 
 export class WatchedTarget implements Disposable {
   readonly #root = temporaryDirectory();
-  /** The directory for `backup()`. Neither it nor its parent exists at first. */
+  /** The directory for `backup()`. Neither it nor its parent has been synced at first. */
   readonly path = join(this.#root, 'backups', 'shop');
   /** Runs before each async call, which fails if this throws. */
   before: (call: string) => unknown = () => {};
@@ -34,6 +34,8 @@ export class WatchedTarget implements Disposable {
   readonly #undo: (() => void)[] = [];
 
   constructor() {
+    fs.mkdirSync(this.path, { recursive: true });
+    for (const path of [this.path, dirname(this.path)]) this.#unsynced.add(path);
     for (const name of PATH_CALLS)
       this.#replace(fs.promises, name, async (call, args) => {
         if (!this.#isTarget(args[0])) return call();

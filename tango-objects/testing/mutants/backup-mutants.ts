@@ -5,6 +5,8 @@ const STEP = 'runtime/store/incremental/incremental-backup';
 const FOLDER = 'runtime/store/incremental/backup-folder';
 const FILE = 'runtime/store/incremental/backup-file';
 const RESTORE = 'runtime/store/incremental/restore';
+const CHOICE = 'runtime/store/incremental/choose-state';
+const TIMES = 'runtime/store/incremental/step-times';
 const VERIFY = 'runtime/store/incremental/verify';
 const DIRECTORY = 'runtime/store/locks/store-directory';
 
@@ -12,6 +14,74 @@ type Row = readonly [what: string, file: string, from: string, to: string, words
 
 /** The mutants, by the test file that catches them. `words` selects the test. */
 const ROWS: Readonly<Record<string, readonly Row[]>> = {
+  clocks: [
+    [
+      'trusts a time in the future',
+      FOLDER,
+      'complete.filter(({ time }) => time <= nowMs)',
+      'complete',
+      'also with a wrong',
+    ],
+    [
+      'removes a file that a state needs',
+      FOLDER,
+      'file.end <= needed',
+      'true',
+      'files that it needs',
+    ],
+    [
+      'trusts a time in the past',
+      FOLDER,
+      'file.time >= (oldest?.time ?? 0)',
+      'true',
+      'dated in the past',
+    ],
+    [
+      'expires files by one clock',
+      FOLDER,
+      'keepMs === 0 ? nowMs',
+      'true ? nowMs',
+      'remove no state',
+    ],
+    [
+      'trusts a recorded time in the future',
+      FOLDER,
+      'dueAt <= nowMs ?',
+      'dueAt < Infinity ?',
+      'remove no state',
+    ],
+    [
+      'trusts a clock that has jumped',
+      FOLDER,
+      'due.overdueMs > JUMP_MS',
+      'false',
+      'remove no state',
+    ],
+    ['forgets the time of an expiry', FOLDER, 'Math.min(...recorded, ', 'Math.min(', 'a new run'],
+    [
+      'reads only the names of merged files',
+      CHOICE,
+      'file.steps === 1',
+      'true',
+      'a merge does not',
+    ],
+    ['guesses after the clock was set back', CHOICE, 'found.length === 1', 'true', 'shown twice'],
+    [
+      'takes a second pass for a jump',
+      TIMES,
+      'within >= Math.min(',
+      'within >= 0 * Math.min(',
+      'faster steps',
+    ],
+    ['takes the last step of a run', TIMES, 'return [top];', 'return [last];', 'with the mistake'],
+    [
+      'counts steps that are wrong by years',
+      TIMES,
+      'highest - JUMP_MS',
+      '-Infinity',
+      'no single wrong',
+    ],
+  ],
   histories: [
     [
       'merges a step that only trims',
@@ -91,6 +161,13 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ],
   ],
   steps: [
+    [
+      'creates its directory',
+      FOLDER,
+      'this.path, PRIVATE_FOLDER_MODE)',
+      'this.path, { recursive: true })',
+      'never creates',
+    ],
     ['merges large steps without a limit', FOLDER, ' && bytes < MERGED_BYTES', '', 'merges fewer'],
     ['retains dead ends', FOLDER, ' || !used.has(file)', '', 'dead ends'],
     [
@@ -144,8 +221,6 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ['merges a full copy', FOLDER, ' && first > trimMark', '', 'merges small'],
     ['merges large files', FOLDER, ' && bytes <= MERGED_STEP_BYTES_MAX', '', 'does not merge'],
     ['merges a damaged file', FOLDER, '.last === undefined)', '.last === null)', 'does not merge'],
-    ['trusts a time in the future', FOLDER, '(recent < 0 || i < recent)', 'true', 'wrong clock'],
-    ['removes a file that a state needs', FOLDER, 'file.end <= needed', 'true', 'wrong clock'],
     [
       'removes the temporary file of a writer',
       FOLDER,
@@ -154,13 +229,6 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
       'temporary file',
     ],
     ['is readable by all users', FOLDER, "'wx', PRIVATE_MODE", "'wx'", 'as private'],
-    [
-      'creates a directory that has vanished',
-      STEP,
-      'create(this.#last === undefined,',
-      'create(true,',
-      'vanished',
-    ],
     ['skips the files of a later version', FILE, '(?!1$)', 'x', 'later version'],
   ],
   'other-logs': [
@@ -170,6 +238,20 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
       'crc32(identity)',
       'crc32(file ? String(sharedFile.id) : name)',
       'template',
+    ],
+    [
+      'continues the files of another source',
+      STEP,
+      'isSameSource && folder',
+      'folder',
+      'or a restore',
+    ],
+    [
+      'takes the time of a change for a birth',
+      STEP,
+      'file.birthtimeNs !== file.ctimeNs ? [file.birthtimeNs, 0]',
+      'true ? [file.birthtimeNs]',
+      'birth time',
     ],
     [
       'continues a longer log',
@@ -222,13 +304,6 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ['leaves its folder after a restore', FILE, 'position >= end', 'false', 'or a restore'],
     [
-      'continues the files of another source',
-      STEP,
-      'newest.source === this.#source && folder',
-      'folder',
-      'or a restore',
-    ],
-    [
       'names the folders of all logs alike',
       STEP,
       'this.#source || randomBelow(ID_END)',
@@ -239,29 +314,29 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   ],
   damage: [
     ['does not verify the records', FILE, '.verifiedAt(0)', '.headerAt(0)', 'a damaged file at'],
-    ['does not verify the earlier files', RESTORE, 'chain.slice(1)', '[]', 'a truncated file at'],
+    ['does not verify the earlier files', CHOICE, 'chain.slice(1)', '[]', 'a truncated file at'],
     [
       'restores across a gap',
-      RESTORE,
+      CHOICE,
       'chain[chain.length - 1].first <= step.trimMark',
       'true',
       'a missing file at',
     ],
     [
-      'does not note the damage after a state',
-      RESTORE,
-      'step?.end !== file.end',
-      'false',
+      'restores an earlier state',
+      CHOICE,
+      ' && byAge(state.step, wanted) === 0',
+      '',
       'a truncated file at',
     ],
     [
-      'does not note the gap after a state',
-      RESTORE,
-      'next.first === next.trimMark',
+      'ignores the gap after a state',
+      CHOICE,
+      '(next?.needs ?? 0) <= wanted.end',
       'true',
-      'a missing file at',
+      'a gap of a second',
     ],
-    ['accepts any gap', RESTORE, '> LOST_MS_MAX', '> Infinity', '60 seconds'],
+    ['takes a short read for the end', FILE, '&& bytesRead > 0', '&& done === 0', 'short reads'],
     ['fails at an unreadable sector', FILE, "error.code !== 'EIO'", 'true', 'unreadable'],
     ['links files by their positions alone', FOLDER, 'one.after === before && ', '', 'diverged'],
     ['trusts the name of a file', FILE, 'isLast && step.time !== file.time', 'false', 'diverged'],
@@ -290,6 +365,21 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ['installs an incomplete store', RESTORE, 'mark !== end', 'false', 'during the restore'],
   ],
   'power-failures': [
+    [
+      'removes no files from a full target',
+      STEP,
+      "await this.#tryUpkeep('removed'",
+      "if (isLonger) await this.#tryUpkeep('removed'",
+      'a full target',
+    ],
+    [
+      'needs space to expire files',
+      FOLDER,
+      'this.context.expiryAt ?? Infinity',
+      'Infinity',
+      'a full target',
+    ],
+    ['fails with its merge', STEP, 'this.#failing.add(what);', 'throw error;', 'a failed merge'],
     ['does not sync a file', FOLDER, 'handle.datasync()', 'handle.stat()', 'a power failure'],
     ['does not sync a rename', FOLDER, 'await this.sync();', '', 'a power failure'],
     [
@@ -314,13 +404,6 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
       'a power failure',
     ],
     ['relies on the rename of a dead writer', STEP, 'await folder.sync();', '', 'after EIO'],
-    [
-      'removes no files from a full target',
-      STEP,
-      'await folder.expire(',
-      'if (this.#last.file !== parent) await folder.expire(',
-      'a full target',
-    ],
   ],
   'slow-targets': [
     [

@@ -23,7 +23,7 @@ export const TOPICS: readonly (Topic & { readonly names: string })[] = [
     covers: 'the methods of an open log: objects, transactions, history and maintenance',
     guide: '[Concepts](../../start/concepts.md)',
     names: `Tango ObjectOptions TransactOptions UntilOptions ExportOptions MigrateOptions
-      BackupOptions UpgradeStep UpgradeOptions VacuumResult`,
+      BackupOptions UpgradeStep UpgradeOptions VacuumOptions VacuumResult`,
   },
   {
     file: 'maps.md',
