@@ -78,9 +78,9 @@ onLinux('the path of a descriptor continues a redirected file', () => {
 });
 
 onLinux('an export to standard error has no notes in it', () => {
-  const { out } = inShell('ln -s /dev/stderr all.csv; $TANGOLOG export $STORE all.csv 2> out');
-  assert.match(out, /^note: despite its name/);
-  assert.match(textOf('out').slice(-40), /"end":true,"lines":2}\n$/);
+  inShell(`echo '{"a":"=1"}' | $TANGOLOG import formula --map m; ln -s /dev/stderr all.csv`);
+  assert.match(inShell('$TANGOLOG export formula all.csv --map m 2> out').out, /^note: /);
+  assert.match(textOf('out'), /^key,a\r?\n1,[^\n]*=1"?\r?\n$/);
 });
 
 onLinux('bench --json also continues a redirected file', () => {

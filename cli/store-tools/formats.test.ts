@@ -28,9 +28,7 @@ const formats = suite('formats');
 /** Returns the export without its first and last lines, which depend on the exporting version. */
 async function exported(directory: string): Promise<string> {
   let text = '';
-  await exportStore(directory, async (more) => {
-    text += more;
-  });
+  await exportStore(directory, async (more) => void (text += more), { isPartial: true });
   return elementsOf(text);
 }
 
@@ -70,7 +68,7 @@ for (let format = 1; format <= FORMAT; format++) {
     {
       await using reader = await open({ directory, readOnly: true });
       let text = '';
-      for await (const line of reader.export()) text += line;
+      for await (const line of reader.export({ partial: true })) text += line;
       assert.is(elementsOf(text), lines);
       assert.match((await reader.map<string, string>('map')).get('large')!, /^x+\d+$/);
     }

@@ -65,7 +65,14 @@ test('the name of a table needs --map', async () => {
 const [HEADER, ENTRY] = ['{"tangolog":2}', '{"object":"m","class":"map","key":1,"value":1}'];
 const QUEUE = '{"object":"j","class":"jobs","queue":{"paused":true}}';
 const failedJob = (_: unknown, key: number): string =>
-  JSON.stringify({ object: 'j', class: 'jobs', key, data: 1, dueAt: 1.8e12, failed: true });
+  JSON.stringify({
+    object: 'j',
+    class: 'jobs',
+    key: `k${key}`,
+    data: 1,
+    dueAt: 1.8e12,
+    failed: true,
+  });
 
 for (const [loss, lines] of [
   ['the end of the export is missing', [HEADER, ENTRY]],

@@ -1,6 +1,6 @@
 /**
- * The limit on a line of an export (docs/reference/format.md#exports). A stored value has each list of property
- * names once, and its line repeats them, so only the rest of a line is proportional to the limit on a change.
+ * The limit on a line of an export (docs/reference/format.md#exports). A stored value has each list of
+ * property names once, and its line repeats them. Only the rest is proportional to the limit on a change.
  */
 import { constants } from 'node:buffer';
 import { CHANGE_BYTES_MAX } from '../../runtime/objects/values/value-limits.ts';

@@ -31,12 +31,12 @@ function modesBelow(root: string): string[] {
 async function copiesOf(tango: Tango, store: string): Promise<string> {
   const root = temporaryDirectory();
   await tango.backup(join(root, 'parent', 'online'));
-  await tango.backup(join(root, 'parent', 'steps'), { incremental: true });
+  await tango.backup(root, { incremental: true });
   await backUpStore(store, join(root, 'backup'));
   await backUpState(store, join(root, 'state'));
   await recoverStore(store, join(root, 'recovered'));
   await exportTo(store, join(root, 'export'));
-  await restore(join(root, 'parent', 'steps'), join(root, 'restored'));
+  await restore(root, join(root, 'restored'));
   return root;
 }
 
@@ -58,7 +58,7 @@ posixTest('the backups of a log in memory are private', async () => {
   const root = temporaryDirectory();
   await using tango = await open(SMALL);
   await tango.backup(join(root, 'full'));
-  await tango.backup(join(root, 'steps'), { incremental: true });
+  await tango.backup(root, { incremental: true });
   assert.equal(modesBelow(root), ['600', '700']);
 });
 

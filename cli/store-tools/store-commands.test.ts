@@ -128,7 +128,7 @@ commands('export counts the entries from log.append, with or without streams', a
     await tango.log.append(Uint8Array.of(1));
     await tango.log.append(Uint8Array.of(2), { streams: [7] });
   });
-  const { code, err } = await run('export', raw);
+  const { code, err } = await run('export', raw, '--partial');
   assert.equal([code, err], [0, 'not exported: 2 entries from log.append, outside any object\n']);
 });
 
@@ -153,7 +153,7 @@ commands('an export that skips an object does not replace a file', async () => {
   const [places, file] = [join(folder, 'places'), join(folder, 'places.jsonl')];
   await inStore(places, async (tango) => (await tango.object(Places, 'places')).add());
   assert.is((await run('export', places, file)).code, 1);
-  assert.match(readFileSync(file, 'utf8'), '"end":true', 'a new file gets the other objects');
+  assert.match(readFileSync(file, 'utf8'), /^\{"tangolog":2,[^\n]*\n$/, 'a new file lacks its end');
   writeFileSync(file, 'an older one');
   const before = readdirSync(folder);
   const { code, out, err } = await run('export', places, file);

@@ -65,7 +65,7 @@ async function runScript(tango: Tango, isPartial: boolean, stop: AbortSignal): P
   };
   const hasFailed = (): boolean => hasThrown || (hasRejection && !isPartial);
   const finish = async (): Promise<void> => {
-    // An async function that nobody awaits may begin its next change when one has ended.
+    // An async function that the script does not await may begin its next change when one has ended.
     do await tango.settled().then(() => setImmediate());
     while (!tango.isSettled && !hasFailed() && !stop.aborted);
     // Closing rejects the calls that still wait. Node reports that after the current task.

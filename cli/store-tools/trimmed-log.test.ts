@@ -20,8 +20,9 @@ test('inspect and export accept a log that has only appended entries, and run re
   assert.equal([log.first, log.tail, objects], [5, 10, []]);
   let text = '';
   const exported = await exportStore(directory, async (lines) => void (text += lines));
-  assert.equal(exported, { objects: 0, missing: [], otherEntries: 5 });
-  assert.is(text.trimEnd().split('\n').length, 2, 'the header and the end marker');
+  assert.equal(exported.missing, ['5 entries from log.append, outside any object']);
+  assert.is(exported.objects, 0);
+  assert.is(text.trimEnd().split('\n').length, 1, 'only the header');
   const error = await checkExistingStore(directory).catch((error) => error);
   assert.match(error.message, 'not created by `tangolog run`');
 });

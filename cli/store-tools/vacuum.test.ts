@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { TangoObject } from '../../runtime/objects/base/tango-object.ts';
+import { errorOf } from '../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../../tango-objects/tango.ts';
 import { OpenedLogs } from '../../tango-objects/testing/support/opened-logs.ts';
 import { vacuumStore } from './vacuum-store.ts';
@@ -93,7 +94,9 @@ test('names an object whose class is unknown, and erases its values once the cla
   const last = await (await logs.openWithThreads({ directory })).object(Last, 'last');
   for (const value of [SECRET, 'public']) await last.set(value);
   await logs.close();
-  assert.equal((await vacuumStore(directory)).skipped, ['last']);
+  const { code, message } = await errorOf(vacuumStore(directory));
+  assert.match(`${code} ${message}`, /^ERR_UNSUPPORTED .*"last".*--partial/);
+  assert.equal((await vacuumStore(directory, true)).skipped, ['last']);
   const tango = await logs.openWithThreads({ directory });
   await tango.object(Last, 'last');
   assert.equal([await tango.vacuum(), fileOf().includes(SECRET)], [{ skipped: [] }, false]);

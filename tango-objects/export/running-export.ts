@@ -46,7 +46,7 @@ async function checkHasNoRawEntries(context: HistoryContext): Promise<void> {
   const end = context.playback.position;
   // The objects do not depend on old entries, so an export can rescue them despite damage there.
   const position = await context.run(firstRawEntry(context.client, 0, end)).catch((error) => {
-    if (error?.code !== 'ERR_CORRUPT') throw error;
+    if (error?.code !== 'ERR_CORRUPT' && error?.code !== 'ERR_DISK_FAILED') throw error;
     return end;
   });
   if (position === end) return;

@@ -122,7 +122,7 @@ export class BackupFolder {
     return result;
   }
 
-  /** Creates the folder durably. Rejects if its directory is missing, as it is while a disk is not mounted. */
+  /** Creates the folder durably. Rejects if its directory is missing, as on an unmounted disk. */
   async create(ownership?: Ownership): Promise<void> {
     await fs.mkdir(this.path, PRIVATE_FOLDER_MODE).catch((error) => {
       if (codeOf(error) === 'ENOENT') throw noDirectoryError(dirname(this.path));
@@ -200,8 +200,8 @@ export class BackupFolder {
   }
 
   /**
-   * Removes the files that no state of the last `keepMs` needs. The clock may be ahead, so a step only records
-   * its time in the name of an empty file. A later step removes the files if its clock has passed that time.
+   * Removes the files that no state of the last `keepMs` needs. The clock may be ahead, so a step only
+   * records its time in the name of an empty file. A step whose clock has passed that time removes them.
    */
   async expire(nowMs: number, keepMs: number): Promise<void> {
     const recorded = this.names.flatMap((name) => EXPIRY_NAME.exec(name)?.[1] ?? []).map(Number);
@@ -238,7 +238,7 @@ export class BackupFolder {
     return this.context.damaged.size > 0 && this.context.damaged.has(this.pathOf(file));
   }
 
-  /** Returns the files that are not needed at `nowMs`, and since when. A time in the future is not trusted. */
+  /** Returns the files that are not needed at `nowMs`, and since when. It ignores times in the future. */
   #expiredAt(nowMs: number, keepMs: number): { files: BackupFile[]; overdueMs: number } {
     const complete = this.complete();
     let oldest: BackupFile | undefined;

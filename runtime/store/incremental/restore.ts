@@ -29,8 +29,8 @@ import { chooseState, describe, type State, withAge } from './choose-state.ts';
 const ATTEMPTS_MAX = 3;
 
 /**
- * Writes the state of `atMs` to a new store, and resolves to a text report. Without `to`, the report lists the
- * times that can be restored. See chooseState() for the errors.
+ * Writes the state of `atMs` to a new store, and resolves to a text report. Without `to`, the report lists
+ * the times that can be restored. See chooseState() for the errors.
  */
 export async function restore(from: string, to?: string, atMs = Infinity, report?: ReportProgress) {
   for (let attempt = 1; ; attempt++) {

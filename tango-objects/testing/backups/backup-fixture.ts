@@ -89,7 +89,7 @@ export function offeredTimes(error: unknown): number[] {
   return Array.from(String(error).matchAll(/--at (\S+Z)/g), ([, time]) => Date.parse(time));
 }
 
-/** Checks that a restore fails with ERR_CORRUPT, and resolves to `n` with the `--at` that accepts the loss. */
+/** Expects ERR_CORRUPT from a restore, and resolves to `n` with the `--at` that accepts the loss. */
 export async function restoredWithLoss(backup: string, ms = Infinity): Promise<unknown> {
   const error = String(await restored(backup, ms));
   assert.match(error, /^ERR_CORRUPT: .* accept the loss .* --at \S+$/);

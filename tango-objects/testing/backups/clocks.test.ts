@@ -169,7 +169,7 @@ for (const [aheadMs, count] of [
   });
 
 for (const pauseMs of [2 * DAY_MS, YEAR_MS])
-  test(`states expire after a pause of ${pauseMs} ms, even if each step is idle and in a new run`, async () => {
+  test(`states expire after a pause of ${pauseMs} ms, with each step idle and in a new run`, async () => {
     const options = { directory: logs.directory };
     const first = await open(options);
     const backup = await trimmedBackup(first).finally(() => first.close());

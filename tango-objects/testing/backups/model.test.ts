@@ -1,8 +1,8 @@
 /**
  * Checks incremental backups against a model. A process runs numbered transactions, trims and steps, and is
  * killed. In a shared store, a second process makes steps into the same directory. Otherwise some steps
- * have a wrong clock. Every restore must then equal the model after a transaction that is neither older than a
- * finished step, nor missing in the source. The seed determines everything but the timing.
+ * have a wrong clock. Every restore must then equal the model after a transaction that is neither older
+ * than a finished step, nor missing in the source. The seed determines everything but the timing.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
