@@ -80,12 +80,11 @@ async function runExport(directory: string, file: string | undefined, flags: Exp
 function mapOptionsOf(flags: ExportFlags, extension: string): MapExportOptions | undefined {
   const { map, fields, bom, escapeFormulas, format = extension.replace('ndjson', 'jsonl') } = flags;
   if (map === undefined) {
-    if (OTHER_FORMAT.test(extension)) {
-      const text = `a .${extension} file would get all objects as JSON lines`;
-      throw new UsageError(`${text}; name it .jsonl, or write one map as CSV with --map NAME`);
-    }
-    if (!flags.format && !fields && !bom && escapeFormulas) return undefined;
-    throw new UsageError(`--format, --fields, --bom and ${NO_ESCAPE_FLAG[0]} need --map NAME`);
+    if (flags.format || fields || bom || !escapeFormulas)
+      throw new UsageError(`--format, --fields, --bom and ${NO_ESCAPE_FLAG[0]} need --map NAME`);
+    if (!OTHER_FORMAT.test(extension)) return undefined;
+    const text = `a .${extension} file would get all objects as JSON lines`;
+    throw new UsageError(`${text}; name it .jsonl, or write one map as CSV with --map NAME`);
   }
   if (bom && format === 'jsonl') throw new UsageError('--bom applies only to --format csv');
   if (format === 'csv' || format === 'jsonl')

@@ -99,7 +99,7 @@ test('--if-missing restores once, and starts empty only if the backup is empty',
   for (const name of ['lost+found', '.snapshots', 'log-00000000-1']) {
     assert.match(await entry(backup), /^0 nothing to restore: the backup is empty/);
     fs.mkdirSync(join(backup, name));
-    fs.writeFileSync(join(backup, name, 'first.tmp'), '');
+    fs.writeFileSync(join(backup, name, `${'a'.repeat(32)}.tmp`), '');
   }
   assert.match(await entry(backup), /^0 nothing to restore: the backup is empty/);
   // A volume is not mounted, or the path names the parent of the backup.

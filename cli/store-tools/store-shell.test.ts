@@ -84,15 +84,18 @@ shell(
   },
 );
 
-inLongRun(shell)('waits for the changes of a function that is not awaited', async () => {
+shell('waits for the changes of a function that is not awaited', async () => {
   const fill = 'void (async () => { for (let i = 0; i < 20; i++) await list.push(i) })()';
-  for (const end of ['', '.exit']) assert.is((await runShell(LIST, fill, end)).code, 0);
-  assert.is(await inStore(directory, async (tango) => (await tango.list('list')).length), 40);
+  const later = 'void setTimeout(() => list.push(0), 50)';
+  for (const end of [later, '.exit']) assert.is((await runShell(LIST, fill, end)).code, 0);
+  assert.is(await inStore(directory, async (tango) => (await tango.list('list')).length), 41);
 });
 
 inLongRun(shell)('fails after every other kind of unhandled error', async () => {
   for (const lines of [
     ["void list.set(5, 'late')", '.exit'],
+    ['list', '  .push(1)'],
+    ['.load missing.js'],
     ["void (await tango.queue('empty')).take()"],
     ["void list.push(1).then(() => process.nextTick(() => { throw new Error('late') }))"],
     ['void list.push(1).then(() => Promise.reject())'],

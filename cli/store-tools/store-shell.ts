@@ -1,9 +1,12 @@
 /** `tangolog shell`: a Node REPL in which `tango` is the log of an existing store. */
 
+import { once } from 'node:events';
+import { statSync } from 'node:fs';
 import { createInterface, type Key } from 'node:readline';
 import { type REPLServer, start } from 'node:repl';
 import { PassThrough } from 'node:stream';
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
+import { show } from '../../common/arguments.ts';
 import { interruptible, SIGNALS } from '../../common/interrupts.ts';
 // Use the package's bundle, from which the application's custom classes import their base class.
 import { open, type Tango, TangoError } from '../../index.ts';
@@ -19,6 +22,8 @@ interface Script {
   finish(): Promise<void>;
 }
 
+/** A script may leave a timer or a server behind, so the shell exits after this time without a change. */
+const IDLE_MS = 1000;
 /** Without `useGlobal`, the REPL has its own `Map` and `Date`, which fail tangolog's `instanceof` tests. */
 const REPL_OPTIONS = { useGlobal: true, ignoreUndefined: true };
 
@@ -65,9 +70,7 @@ async function runScript(tango: Tango, isPartial: boolean, stop: AbortSignal): P
   };
   const hasFailed = (): boolean => hasThrown || (hasRejection && !isPartial);
   const finish = async (): Promise<void> => {
-    // An async function that the script does not await may begin its next change when one has ended.
-    do await tango.settled().then(() => setImmediate());
-    while (!tango.isSettled && !hasFailed() && !stop.aborted);
+    await untilIdle(tango, () => hasFailed() || stop.aborted);
     // Closing rejects the calls that still wait. Node reports that after the current task.
     await tango.close();
     await setImmediate();
@@ -76,6 +79,17 @@ async function runScript(tango: Tango, isPartial: boolean, stop: AbortSignal): P
   if (!hasRejection || isPartial) return isComplete && !hasThrown;
   const text = 'a call that the script does not await was rejected, so changes may be missing';
   throw new TangoError('ERR_ABORTED', `${text}; handle its error, or accept that with --partial`);
+}
+
+/** Waits until the event loop is empty, or until what remains in it has stopped using the log. */
+async function untilIdle(tango: Tango, isStopped: () => boolean): Promise<void> {
+  const isEmpty = once(process, 'beforeExit');
+  for (let appends = -1; !isStopped();) {
+    const before = appends;
+    appends = tango.stats().thread.appends;
+    if (appends === before && !tango.isBusy) return;
+    if (await Promise.race([isEmpty, setTimeout(IDLE_MS, false, { ref: false })])) return;
+  }
 }
 
 async function readTerminal(stop: AbortSignal): Promise<boolean> {
@@ -118,6 +132,7 @@ async function readPipe({ stop, onError, hasFailed, finish }: Script): Promise<b
   const evaluateLines = async (): Promise<boolean> => {
     for await (const line of createInterface({ input: process.stdin, crlfDelay: Infinity })) {
       if (hasFailed()) return false;
+      if (server.getPrompt() === '') checkCommand(server, line);
       await new Promise<void>((resolve) => {
         onEvaluated = resolve;
         input.write(`${line}\n`);
@@ -136,6 +151,16 @@ async function readPipe({ stop, onError, hasFailed, finish }: Script): Promise<b
   } finally {
     server.close();
   }
+}
+
+/** The REPL takes a line that starts with a dot for a command, and only prints a note if that fails. */
+function checkCommand({ commands }: REPLServer, line: string): void {
+  const [, name, file] = /^\s*\.(?![.\d])(\S+)\s*(.*?)\s*$/.exec(line) ?? [];
+  const isMissing = name === 'load' && !statSync(file, { throwIfNoEntry: false })?.isFile();
+  if (name === undefined || (name in commands && !isMissing)) return;
+  const text = isMissing ? 'there is no such file' : 'a line must not start with a dot';
+  const remedy = isMissing ? '' : '; join it to the line before it';
+  throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: line=${show(line)}${remedy}`);
 }
 
 /** Resolves when the REPL exits. Aborting `stop` closes the REPL. */

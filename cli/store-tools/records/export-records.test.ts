@@ -402,18 +402,15 @@ test('a mistake leaves an existing file unchanged', async () => {
   assert.equal([code, /--format/.test(err), existsSync(join(folder, 'a.xlsx'))], [2, true, false]);
 });
 
-test('without --map, a name of another format gets a note', async () => {
+test('without --map, a name of another format is rejected', async () => {
   await createStore(USERS);
   const { out } = await run('export', store);
   for (const name of ['a.csv', 'a.XLSX', 'a.tsv.gz', 'a.json', 'a.jsonl', 'a.bak', 'csv']) {
     const { code, err } = await run('export', store, join(folder, name));
-    assert.equal(
-      [code, /JSON lines.*--map NAME/.test(err)],
-      [0, !/jsonl|bak|^csv/.test(name)],
-      name,
-    );
+    const expected = /json|bak|^csv/.test(name) ? [0, false] : [2, true];
+    assert.equal([code, /JSON lines.*--map NAME/.test(err)], expected, name);
   }
-  assert.is(readFileSync(join(folder, 'a.csv'), 'latin1'), out);
+  assert.is(readFileSync(join(folder, 'a.json'), 'latin1'), out);
 });
 
 test.run();

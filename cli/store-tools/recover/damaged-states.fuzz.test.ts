@@ -301,7 +301,7 @@ states.before(async () => {
     const sizes = { logBytes: 2 ** 23, entryBytesMax: 4096, storageUnits: 1, replicas: 1 };
     await using tango = await open({ ...sizes, directory, compaction: false });
     await fill(tango);
-    await tango.vacuum();
+    await tango.vacuum({ partial: true });
   }
   file = inSmallBatches(readFileSync(join(directory, 'log')));
   log = logOf(file);

@@ -40,7 +40,7 @@ export interface FolderContext {
   onRead?(bytes: number): void;
 }
 
-const TEMPORARY_NAME = /^[0-9a-f]{32}\.tmp$/;
+export const TEMPORARY_NAME = /^[0-9a-f]{32}\.tmp$/;
 const EXPIRY_NAME = /^expiry-(\d+)\.tmp$/;
 /** A temporary file that has not been written for this long was left by a killed process. */
 const TEMPORARY_MS_MAX = 60_000;

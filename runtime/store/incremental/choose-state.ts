@@ -76,10 +76,13 @@ function indexAt(folder: BackupFolder, steps: readonly Step[], atMs: number): nu
   const found = stepsAt(times, atMs, clockMs());
   // Its exact time selects any step, even one whose clock was wrong.
   if (times.includes(atMs)) return found.find((i) => times[i] === atMs) ?? times.lastIndexOf(atMs);
-  if (found.length === 0) throw tooEarlyError(folder);
+  if (found.at(-1) === -1) throw tooEarlyError(folder);
   if (found.length === 1) return found[0];
-  const text = 'the clock was set back, so several steps may have the state of that time';
-  const flags = found.slice(0, SHOWN_TIMES_MAX).map((i) => `--at ${isoTime(times[i])}`);
+  const text = 'the clock was set back, so the state of that time is uncertain';
+  const flags = found
+    .filter((i) => i >= 0)
+    .slice(0, SHOWN_TIMES_MAX)
+    .map((i) => `--at ${isoTime(times[i])}`);
   const remedy = `choose one of these, which are listed from the oldest state: ${flags.join(', ')}`;
   throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: folder=${folder.path}; ${remedy}`);
 }

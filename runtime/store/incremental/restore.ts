@@ -22,7 +22,7 @@ import {
 import { withoutSync } from '../store-copy.ts';
 import { StoreRewriter } from '../store-rewriter.ts';
 import type { StepHeader } from './backup-file.ts';
-import { BackupFolder, ignoreMissing } from './backup-folder.ts';
+import { BackupFolder, ignoreMissing, TEMPORARY_NAME } from './backup-folder.ts';
 import { chooseState, describe, type State, withAge } from './choose-state.ts';
 
 /** A backup in progress may remove a file that the restore has listed. */
@@ -87,7 +87,7 @@ async function isEmpty(directory: string): Promise<boolean> {
   if (!own?.every((name) => BACKUP_FOLDER.test(name))) return false;
   // A first step that was interrupted leaves a subfolder with a temporary file.
   const lists = await Promise.all(own.map((name) => readdir(join(directory, name))));
-  return lists.flat().every((name) => name.endsWith('.tmp'));
+  return lists.flat().every((name) => TEMPORARY_NAME.test(name));
 }
 
 /** Resolves to the folders of the logs, newest first. Rejects with ERR_NO_STORE if there is none. */

@@ -22,21 +22,17 @@ interface Candidate {
 }
 
 /**
- * Returns the index of the last step that was made up to `atMs`, or none if all steps are dated later.
+ * Returns the index of the last step that was made up to `atMs`, which is -1 if all steps were made later.
  * Returns several indexes, in ascending order, if the times do not show which clock was wrong.
  * @param times The times of the steps, in the order of the log.
  */
 export function stepsAt(times: readonly number[], atMs: number, nowMs: number): number[] {
-  const highest = times.reduce(
-    (max, time) => (time <= Math.min(atMs, nowMs) && time > max ? time : max),
-    -Infinity,
-  );
+  if (atMs >= nowMs && times.every((time) => time <= nowMs)) return [times.length - 1];
+  const limit = Math.min(atMs, nowMs);
+  const highest = times.reduce((max, one) => (one <= limit && one > max ? one : max), -Infinity);
   const near = times.flatMap((time, i) => (time >= highest - JUMP_MS ? i : []));
-  return amongNearSteps(
-    near.map((i) => times[i]),
-    atMs,
-    nowMs,
-  ).map((i) => near[i]);
+  const nearTimes = near.map((i) => times[i]);
+  return amongNearSteps(nearTimes, atMs, nowMs).map((i) => near[i] ?? near[0] - 1);
 }
 
 function amongNearSteps(times: readonly number[], atMs: number, nowMs: number): number[] {
@@ -47,9 +43,9 @@ function amongNearSteps(times: readonly number[], atMs: number, nowMs: number): 
     gapEnds[i] = times[i] > atMs ? Math.min(times[i], gapEnds[i + 1]) : gapEnds[i + 1];
   for (let [start, end, earlier] = [0, 0, 0]; start < times.length; start = ++end) {
     while (times[end] <= atMs) end++;
-    if (end === start) continue;
-    const indexes = lastOfRun(times, start, end);
-    const [from, to] = [times[indexes[0]], gapEnds[end]];
+    if (end === start && start > 0) continue;
+    const indexes = end === 0 ? [-1] : lastOfRun(times, start, end, atMs);
+    const [from, to] = [times[indexes[0]] ?? -Infinity, gapEnds[end]];
     const within = countOf(sorted, (time) => time < to) - countOf(sorted, (time) => time <= from);
     earlier += end - start;
     candidates.push({ indexes, within, earlier, later: end - earlier });
@@ -63,7 +59,7 @@ function amongNearSteps(times: readonly number[], atMs: number, nowMs: number): 
 }
 
 /** If a run's last step does not have its highest time, one of the two had a wrong clock. */
-function lastOfRun(times: readonly number[], start: number, end: number): number[] {
+function lastOfRun(times: readonly number[], start: number, end: number, atMs: number): number[] {
   const last = end - 1;
   let [top, ahead] = [start, 0];
   for (let i = start; i < end; i++) {
@@ -73,6 +69,8 @@ function lastOfRun(times: readonly number[], start: number, end: number): number
   const behind = last - top;
   // A clock that is ahead has been right before, so its correction does not go back before the first step.
   const isBeforeFirst = times[last] < times[0];
-  if (behind === 0 || behind < ahead || (isBeforeFirst && ahead > 1)) return [top];
+  // After a small correction of the clock, the later steps may still have been made before the wanted time.
+  const isSmall = times[top] - times[top + 1] < atMs - times[top];
+  if (behind === 0 || (!isSmall && (behind < ahead || (isBeforeFirst && ahead > 1)))) return [top];
   return ahead === 1 && behind > 1 && !isBeforeFirst ? [last] : [top, last];
 }

@@ -32,7 +32,10 @@ const range = (from: number, to: number, by = 10): number[] =>
 
 for (const [what, times, at, expected] of [
   ['no wrong clock', [10, 20, 20, 30], 25, [20]],
-  ['only later steps', [10, 20], 5, []],
+  ['only later steps', [10, 20], 5, [undefined]],
+  ['only later steps, one of them in the past', [10, 20, 30, PAST], 5, [undefined]],
+  ['a small correction before a pause', [...range(10, 90), 61, 71], 500, [90, 71]],
+  ['a correction before the present', [...range(10, 90), PAST], NOW, [PAST]],
   ['a step in the past after the mistake', [10, 20, 30, PAST, 40], 29, [20]],
   ['a step in the past with the mistake', [10, 20, PAST, 40], 29, [20]],
   ['a last step in the past', [10, 20, 30, PAST], 29, [20]],

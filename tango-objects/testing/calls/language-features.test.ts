@@ -1,6 +1,6 @@
 /** Tests the public API with iterator helpers, `using`, `file:` URLs and JSON. `npm run types` checks it. */
 import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict';
-import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
@@ -79,6 +79,7 @@ test('a directory may be a file: URL, or its text', async () => {
     {
       await using tango = await open({ directory: at('store'), processes: true });
       await (await tango.map('map')).set('key', 1);
+      mkdirSync(new URL(at('steps')));
       await tango.backup(at('steps'), { incremental: true });
     }
     await using reader = await open({ directory: at('store'), readOnly: true });
