@@ -1,6 +1,6 @@
 /** Tests the public API with iterator helpers, `using`, `file:` URLs and JSON. `npm run types` checks it. */
 import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict';
-import { existsSync, mkdirSync, mkdirSync, readdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
