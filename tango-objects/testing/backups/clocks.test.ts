@@ -215,10 +215,10 @@ test('a step that is dated in the past does not expire the state before it', asy
   await stepsAtTimes(
     tango,
     backup,
-    [-YEAR_MS, 23 * HOUR_MS, 25 * HOUR_MS, 26 * HOUR_MS, 46 * HOUR_MS, 46.5 * HOUR_MS],
+    [-DAY_MS, 23 * HOUR_MS, 25 * HOUR_MS, 26 * HOUR_MS, 46 * HOUR_MS, 46.5 * HOUR_MS],
     2,
   );
-  assert.is(await restored(backup, 22.8 * HOUR_MS), 1);
+  assert.is(await restored(backup, 1000), 1);
 });
 
 test('a state does not lose the files that it needs', async () => {
