@@ -5,7 +5,6 @@
 
 import { checkDefined, checkKeys, invalid } from '../common/arguments.ts';
 import { throwIfDeno } from '../common/other-runtimes.ts';
-import { checkPartial } from '../common/partial.ts';
 import { setClassName, TangoError, withUnknownOutcome } from '../common/tango-error.ts';
 import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
@@ -61,15 +60,10 @@ const DRAIN_MS_MAX = 5000;
 /** Options for {@link Tango.export}. */
 export interface ExportOptions {
   /**
-   * The names of the objects to export. Such an export omits the progress of {@link Tango.upgrade}.
+   * The names of the objects to export. Such a partial export omits the progress of {@link Tango.upgrade}.
    * @default All objects. Locks are never exported.
    */
   readonly objects?: readonly string[];
-  /**
-   * If true, an export of all objects omits the entries from `log.append`, instead of failing.
-   * @default `false`
-   */
-  readonly partial?: boolean | undefined;
 }
 
 /**
@@ -414,15 +408,15 @@ export class Tango extends RuntimeTango {
 
   /**
    * Exports objects as lines of JSON, in the format of `tangolog export`. Each line includes its line
-   * break. See docs/operations/store-tools.md.
+   * break. Entries from `log.append` belong to no object, so they need a {@link backup}. See
+   * docs/operations/store-tools.md.
    *
    * The lines come from one consistent snapshot, which is taken after the iteration starts and before the
    * first line. A slow reader of the lines does not delay other calls or threads. Invalid options throw
    * immediately; the other errors reject the iteration before its first line.
    *
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid or a named object does not exist.
-   * @throws `ERR_UNSUPPORTED` if an object of a custom class refers to positions in the log. Also if
-   *   the log has entries from `log.append`, unless `objects` or `partial` is given.
+   * @throws `ERR_UNSUPPORTED` if an object of a custom class refers to positions in the log.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
    * ```js
@@ -432,25 +426,22 @@ export class Tango extends RuntimeTango {
    * ```
    */
   export(options: ExportOptions = {}): AsyncIterableIterator<string> & AsyncDisposable {
-    checkKeys('export', options, ['objects', 'partial']);
+    checkKeys('export', options, ['objects']);
     checkDefined(options, 'objects', 'to export all objects');
-    const [{ objects }, isPartial] = [options, checkPartial(options.partial)];
-    if (objects === undefined) return this.#export(undefined, isPartial);
+    const { objects } = options;
+    if (objects === undefined) return this.#export(undefined);
     if (!Array.isArray(objects)) throw invalid('objects', objects, 'an array of names');
     objects.forEach(checkNotHidden);
-    return this.#export(new Set(Array.from(objects, checkName)), true);
+    return this.#export(new Set(Array.from(objects, checkName)));
   }
 
-  async *#export(
-    names: ReadonlySet<string> | undefined,
-    isPartial: boolean,
-  ): AsyncGenerator<string> {
+  async *#export(names: ReadonlySet<string> | undefined): AsyncGenerator<string> {
     const { exportOpenLog } = await timeSliced(
       inRootContext(() => import('./export/running-export.ts')),
     );
     this.world.openState.check();
     await this.settled();
-    yield* exportOpenLog(this.world, names, isPartial);
+    yield* exportOpenLog(this.world, names);
   }
 
   /**

@@ -68,7 +68,7 @@ for (let format = 1; format <= FORMAT; format++) {
     {
       await using reader = await open({ directory, readOnly: true });
       let text = '';
-      for await (const line of reader.export({ partial: true })) text += line;
+      for await (const line of reader.export()) text += line;
       assert.is(elementsOf(text), lines);
       assert.match((await reader.map<string, string>('map')).get('large')!, /^x+\d+$/);
     }

@@ -3,18 +3,11 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { errorOf, temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
-import type { ExportOptions, Tango } from '../../tango-objects/tango.ts';
+import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { inStore } from '../../tango-objects/testing/support/any-store.ts';
 import { run } from './testing/run-command.ts';
 
 const test = suite('known losses');
-
-async function linesOf(tango: Tango, options?: ExportOptions): Promise<string[]> {
-  const lines: string[] = [];
-  for await (const line of tango.export(options)) lines.push(line);
-  return lines;
-}
 
 async function outcomeOf(...args: string[]): Promise<string> {
   const { code, err } = await run(...args);
@@ -30,12 +23,6 @@ test('an export that lacks the entries from log.append fails, and so does its im
   await inStore(data, async (tango) => {
     await tango.log.append(Buffer.from('event'));
     await (await tango.map('users')).set(1, 'ann');
-    assert.match(
-      (await errorOf(linesOf(tango))).message,
-      /log.append: position=0.*`partial: true`/,
-    );
-    for (const options of [{ partial: true }, { objects: ['users'] }])
-      assert.is((await linesOf(tango, options)).length, 3);
   });
   assert.match(
     await outcomeOf('export', data, file),

@@ -2,17 +2,13 @@
  * Implements `tango.export()`. The objects are copied BEFORE the first line is yielded. After that the
  * export no longer needs the log, so a slow or abandoned reader cannot block writers.
  */
-
 import { invalid } from '../../common/arguments.ts';
-import { PARTIAL_HINT } from '../../common/partial.ts';
-import { TangoError } from '../../common/tango-error.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
 import { untilDurableOrRejected } from '../../runtime/log/durable-results.ts';
 import { isSliceOver } from '../../runtime/log/tick-slices.ts';
 import type { NewObject, ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
-import { firstRawEntry } from '../../runtime/objects/trims/vacuum.ts';
 import { isLockTable } from '../monitoring/object-info.ts';
 import type { ObjectSource } from './class-lines.ts';
 import { classOfObject, isKnownClass } from './classes.ts';
@@ -23,10 +19,8 @@ import { checkExportable } from './unknown-class.ts';
 export async function* exportOpenLog(
   context: HistoryContext,
   names: ReadonlySet<string> | undefined,
-  isPartial: boolean,
 ): AsyncGenerator<string> {
   await context.sync();
-  if (!isPartial) await checkHasNoRawEntries(context);
   const copies = new Copies(context, {
     typeOf: (object) => classOfObject(object).type,
     hasValues: true,
@@ -40,18 +34,6 @@ export async function* exportOpenLog(
     yield line;
     if (isSliceOver()) await yieldToEventLoop();
   }
-}
-
-async function checkHasNoRawEntries(context: HistoryContext): Promise<void> {
-  const end = context.playback.position;
-  // The objects do not depend on old entries, so an export can rescue them despite damage there.
-  const position = await context.run(firstRawEntry(context.client, 0, end)).catch((error) => {
-    if (error?.code !== 'ERR_CORRUPT' && error?.code !== 'ERR_DISK_FAILED') throw error;
-    return end;
-  });
-  if (position === end) return;
-  const text = `an export lacks the entries from log.append: position=${position}`;
-  throw new TangoError('ERR_UNSUPPORTED', `${text}; make a backup instead, ${PARTIAL_HINT}`);
 }
 
 function selectObjects(
