@@ -118,7 +118,7 @@ function exportTo(
     const sizes = { ...store.shape, logBytes: limitOf(store.shape) };
     const notes = new Set<string>();
     const lines = map
-      ? recordLines(tango, objects, map, notes)
+      ? recordLines(tango, objects, map, notes, missing)
       : exportLines({ source: snapshot, objects, sizes, onSkipped });
     let [written, chunk, last] = [0, '', ''];
     for await (const line of lines) {

@@ -3,7 +3,19 @@ import * as assert from 'uvu/assert';
 import { CsvWriter } from './csv.ts';
 
 const test = suite('csv');
-const FORMULAS = ['=1+1', '+1', '-1', '@SUM(A1)', ' =1', '\u00a0+1', '＝1', '＋1', '－1', '＠a'];
+const FORMULAS = [
+  '=1+1',
+  '+1',
+  '-1',
+  '@SUM(A1)',
+  ' =1',
+  '\u00a0+1',
+  '＝1',
+  '＋1',
+  '－1',
+  '＠a',
+  "'=1",
+];
 
 test('quotes the cells that a reader would split', () => {
   const rows = [['a', 'b,c', 'say "x"', 'a\nb', 'a;=1', 'a\t=1', undefined, 1.5, NaN], ['']];
@@ -14,7 +26,7 @@ test('quotes the cells that a reader would split', () => {
 
 test('escapes text that a spreadsheet would run, but no number', () => {
   const csv = new CsvWriter();
-  assert.is(csv.format([[-1, { number: '-0' }, "'a", 'a=1']]), "-1,-0,'a,a=1\r\n");
+  assert.is(csv.format([[-1, { written: '-0' }, "'a", 'a=1']]), "-1,-0,'a,a=1\r\n");
   assert.is(csv.note, undefined);
   for (const text of FORMULAS) assert.is(csv.format([[text]]), `'${text}\r\n`);
   for (const text of ['\ta', '\ra', '\na']) assert.is(csv.format([[text]]), `"'${text}"\r\n`);

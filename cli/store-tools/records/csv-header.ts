@@ -1,6 +1,6 @@
 /** Finds the delimiter and the header of a CSV or TSV file, and names its columns. */
 import { show } from '../../../common/arguments.ts';
-import { checkIsHeader, NO_HEADER_REMEDY } from './csv-first-row.ts';
+import { checkIsHeader, noHeaderRemedy } from './csv-first-row.ts';
 import { type Dialect, firstRow, type Header, isBlank, sampleRows, widthOf } from './csv-rows.ts';
 import { headerByShape } from './csv-shape.ts';
 import { HIDDEN } from './dump-escapes.ts';
@@ -22,7 +22,7 @@ interface Candidate extends Header {
 }
 
 /** Finds the header by the names in `--key`, or else by the shape of the rows and the names in `--type`. */
-export function findHeader(head: string, options: RecordOptions, note: Note): Header {
+export function findHeader(head: string, options: RecordOptions): Header {
   const { key, type, fields, delimiter = ',', quotes = true } = options;
   const lines = head.slice(0, HEAD_LENGTH_MAX).split(LINE_BREAKS, HEAD_LINES_MAX);
   // An export is guessed at only if a spreadsheet has changed its delimiter, or it has gained a title.
@@ -38,8 +38,7 @@ export function findHeader(head: string, options: RecordOptions, note: Note): He
   if (key === undefined || fields !== undefined) {
     const named = type && !fields ? headerWith([...type.keys()], lines, options) : undefined;
     if (type && named && named.width > 1) return checked(named, [...type.keys()].join());
-    const isCut = head.length > HEAD_LENGTH_MAX && lines.length > 1;
-    return headerByShape(isCut ? lines.slice(0, -1) : lines, options, note);
+    return headerByShape(completeLines(head), options);
   }
   const [whole, names] = [headerWith([key], lines, options), splitKey(key)];
   const split = names.length > 1 ? headerWith(names, lines, options) : undefined;
@@ -55,6 +54,14 @@ export function findHeader(head: string, options: RecordOptions, note: Note): He
   return (
     candidates.find(isTable) ?? candidates[0] ?? { dialect: { delimiter, quotes }, skipped: 0 }
   );
+}
+
+/** Returns the first lines of `head`, without a line that is cut off, unless it is the only line. */
+export function completeLines(head: string): string[] {
+  const lines = head.slice(0, HEAD_LENGTH_MAX).split(LINE_BREAKS, HEAD_LINES_MAX + 1);
+  const isCut =
+    lines.length > HEAD_LINES_MAX || (head.length > HEAD_LENGTH_MAX && lines.length > 1);
+  return isCut ? lines.slice(0, -1) : lines;
 }
 
 /**
@@ -158,7 +165,7 @@ export function nameColumns(
     names[column] = name;
   }
   const seen = new Set<string>();
-  const remedy = `replace it with --fields and --header-line; ${NO_HEADER_REMEDY}`;
+  const remedy = `replace it with --fields and --header-line; ${noHeaderRemedy(cells)}`;
   for (const name of names) {
     if (seen.has(name)) throw inputError(`the header has the field ${show(name)} twice; ${remedy}`);
     if (name !== '') seen.add(name);

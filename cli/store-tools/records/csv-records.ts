@@ -1,21 +1,26 @@
 /** Reads the records of a CSV or TSV file: one object per row, with the field names of the header. */
 import { show } from '../../../common/arguments.ts';
-import { FORMULA, NO_ESCAPE_FLAG } from '../../../common/text/csv.ts';
 import { count } from '../../../common/text/numbers.ts';
-import { NO_HEADER_REMEDY } from './csv-first-row.ts';
-import { defaultName, findHeader, HEAD_LINES_MAX, keyNamesIn, nameColumns } from './csv-header.ts';
-import { csvRows, isBlank, type Row } from './csv-rows.ts';
-import { isOutlier } from './csv-shape.ts';
-import { hasEscapes } from './dump-escapes.ts';
+import { CellChecker } from './csv-cells.ts';
+import { checkFirstRecord, EndRows } from './csv-end-rows.ts';
+import { noHeaderRemedy } from './csv-first-row.ts';
+import {
+  completeLines,
+  defaultName,
+  findHeader,
+  HEAD_LINES_MAX,
+  keyNamesIn,
+  nameColumns,
+} from './csv-header.ts';
+import { csvRows, isBlank, type Row, type SampleRow, sampleRows } from './csv-rows.ts';
+import { isExactExport, withoutApostrophes } from './exported-text.ts';
 import { FieldConverter } from './field-types.ts';
 import { countLineBreaks, LINE_BREAKS, peekText, skipLines } from './input-text.ts';
 import {
   atLine,
   type Fields,
-  folded,
   type InputRecord,
   inputError,
-  isTotals,
   listFields,
   type Note,
   type RecordBatches,
@@ -25,53 +30,52 @@ import {
 
 export async function* csvRecords(
   chunks: AsyncIterable<string>,
-  options: RecordOptions,
+  flags: RecordOptions,
   note: Note,
 ): RecordBatches {
-  const { headerLine = 1 } = options;
+  const { headerLine = 1, exported } = flags;
   const isEnough = (text: string): boolean => countLineBreaks(text) >= HEAD_LINES_MAX;
-  const { head, all } = await peekText(skipLines(chunks, headerLine - 1), isEnough);
-  const { dialect, skipped } = findHeader(head, options, note);
+  const file = await peekText(skipLines(chunks, headerLine - 1), isEnough);
+  const { dialect, skipped } = findHeader(file.head, flags);
   if (skipped > 0) {
-    const title = head.split(LINE_BREAKS, skipped).join('\n');
+    const title = file.head.split(LINE_BREAKS, skipped).join('\n');
     note(`skipped ${count(skipped, 'line')} above the header: ${show(title)}`);
   }
+  const table = await peekText(skipLines(file.all, skipped), isEnough);
+  const sample = sampleRows(completeLines(table.head), dialect);
+  const options = { ...flags, delimiter: dialect.delimiter };
   // With --header-line, the names in --fields replace a header.
-  const names = options.headerLine === undefined ? options.fields : undefined;
-  let columns = names && new Columns(names, { ...options, ...dialect }, note);
-  let last: Row | undefined;
-  const isEscaped = (cell: string): boolean => cell[0] === "'" && FORMULA.test(cell.slice(1));
-  for await (const rows of csvRows(skipLines(all, skipped), dialect, headerLine + skipped)) {
+  const names = flags.headerLine === undefined ? flags.fields : undefined;
+  let columns = names && new Columns(names, sample, options, note);
+  const ends = new EndRows(options);
+  let hasApostrophes: boolean | undefined;
+  for await (const rows of csvRows(table.all, dialect, headerLine + skipped)) {
     // In an exported map, only an empty line is not a record.
-    const isRecord = ({ cells, text }: Row) => options.exported && (text || cells.join()) !== '';
-    const filled = rows.filter((row) => !row.cells.every(isBlank) || isRecord(row));
-    if (options.exported && filled.some(({ cells }) => cells.some(isEscaped)))
-      note(`formulas keep their apostrophe; for an exact copy, export with ${NO_ESCAPE_FLAG[0]}`);
+    const isRecord = ({ cells, text }: Row) => exported && (text || cells.join()) !== '';
+    let filled = rows.filter((row) => !row.cells.every(isBlank) || isRecord(row));
     if (filled.length === 0) continue;
-    columns ??= columnsOf(filled.shift()!, { ...options, ...dialect }, note);
-    if (last === undefined && isOutlier(filled, options.null ?? []))
-      note(`line ${filled[0].line} becomes a record, but may be a title, a header or units`);
-    last = filled.at(-1);
-    if (last !== undefined) yield filled.map(columns.recordOf, columns);
+    hasApostrophes ??= exported === true && !isExactExport(table.head, filled[0].cells);
+    if (hasApostrophes) filled = filled.map((row) => withoutApostrophes(row, note));
+    columns ??= columnsOf(filled.shift()!, sample, options, note);
+    const records = ends.add(filled);
+    if (records.length > 0) yield records.map(columns.recordOf, columns);
   }
   if (columns === undefined)
     throw inputError(`the input has no header at or after line ${headerLine}`);
+  ends.end(note);
   columns.converter.end();
-  if (last !== undefined && isTotals(last.cells))
-    note(
-      `the last row, on line ${last.line}, starts with "Total", and is imported like any other record`,
-    );
 }
 
-function columnsOf({ line, cells }: Row, options: RecordOptions, note: Note): Columns {
-  // No key confirms this header, and a title can have the same shape.
-  if (options.headerLine === undefined && /^[\d,]*$/.test(options.key ?? '')) {
-    const fields = listFields(undefined, cells.map((cell) => cell.trim()).filter(Boolean));
-    const text = `line ${line} is the header (if it is a title, use --header-line)`;
-    note(`${text}: ${fields}; ${NO_HEADER_REMEDY}`);
-  }
+function columnsOf(
+  { line, cells }: Row,
+  sample: readonly SampleRow[],
+  options: RecordOptions,
+  note: Note,
+): Columns {
+  if (options.headerLine === undefined && /^[\d,]*$/.test(options.key ?? ''))
+    note(listFields(undefined, cells.map((cell) => cell.trim()).filter(Boolean)));
   try {
-    return new Columns(options.fields ?? cells, options, note);
+    return new Columns(options.fields ?? cells, sample, options, note);
   } catch (error) {
     throw atLine(line, error);
   }
@@ -89,11 +93,20 @@ class Columns {
   readonly #defaultNames: readonly string[];
   readonly #options: RecordOptions;
   readonly #note: Note;
+  readonly #checker: CellChecker;
+  /** Some of the records after the first. */
+  readonly #others: readonly SampleRow[];
   readonly converter: FieldConverter;
   #isFirstRow = true;
   #hasUsedDefault = false;
 
-  constructor(header: readonly string[], options: RecordOptions, note: Note) {
+  /** @param sample The first rows of the table, including its header. */
+  constructor(
+    header: readonly string[],
+    sample: readonly SampleRow[],
+    options: RecordOptions,
+    note: Note,
+  ) {
     this.#header = header.map(simplified);
     this.#names = nameColumns(header, options, note);
     const used = new Set(this.#names.filter((name) => name !== undefined));
@@ -102,11 +115,18 @@ class Columns {
     this.#cellsMin = this.#names.findLastIndex(Boolean) + 1;
     this.#options = options;
     this.#note = note;
+    this.#checker = new CellChecker(sample[0]?.cells ?? [], options, note);
+    const headers = options.fields && options.headerLine === undefined ? 0 : 1;
+    this.#others = sample.slice(headers + (options.skipFirst ?? 0) + 1);
     this.converter = new FieldConverter(options, note);
   }
 
-  recordOf({ line, cells }: Row): InputRecord {
+  recordOf(row: Row): InputRecord {
+    const { line, cells } = row;
     try {
+      this.#check(cells);
+      if (!this.#options.exported) this.#checkMeaning(row);
+      this.#isFirstRow = false;
       return { line, fields: this.#fieldsOf(cells) };
     } catch (error) {
       throw atLine(line, withTotalsRemedy(error, cells));
@@ -114,9 +134,7 @@ class Columns {
   }
 
   #fieldsOf(row: readonly string[]): Fields {
-    this.#check(row);
     const cells = this.#options.trim ? row.map((cell) => cell.trim()) : row;
-    if (!this.#options.exported) this.#noteDoubts(row);
     const fields = { ...this.#template };
     for (let column = 0; column < cells.length; column++) {
       const name = this.#names[column];
@@ -134,52 +152,43 @@ class Columns {
       throw inputError('the row has too many cells; remove the space before each opening quote');
     if (cells.length < this.#cellsMin || cells.length > length) {
       const text = `the row has ${count(cells.length, 'cell')}, but ${source} has ${length}`;
+      const row = `row=${show(cells.join(this.#options.delimiter))}`;
       const delimiter = show(this.#options.delimiter);
       const remedy =
         cells.length > length
           ? `quote a cell that contains ${delimiter}, and remove a surplus ${delimiter} at the end`
           : `add the missing ${delimiter}, or remove the line if it is not a record`;
-      const other = this.#isFirstRow ? '; for a header or title, use --header-line' : '';
+      const other = this.#isFirstRow
+        ? '; for a header or title, use --header-line, and for a row of units, --skip-first 1'
+        : cells.length > length
+          ? ''
+          : '; --skip-last skips rows at the end';
       const single =
         length === 1 && this.#options.delimiter === ','
           ? '; for a single column, use --delimiter tab'
           : '';
-      throw inputError(`${text}; ${remedy}${other}${single}`);
+      throw inputError(`${text}: ${row}; ${remedy}${other}${single}`);
     }
     if (this.#options.exported) return;
+    // In a list of words, the name of the only column may well be one of the words.
+    if (length === 1 || cells.some((cell, column) => simplified(cell) !== this.#header[column]))
+      return;
     const remedy = this.#options.fields
       ? 'skip it with --header-line'
-      : `remove it; ${NO_HEADER_REMEDY}`;
-    // In a list of words, the name of the only column may well be one of the words.
-    if (length > 1 && cells.every((cell, column) => simplified(cell) === this.#header[column]))
-      throw inputError(`the row repeats ${source}; ${remedy}`);
+      : `remove it; ${noHeaderRemedy(cells)}`;
+    throw inputError(`the row repeats ${source}; ${remedy}`);
   }
 
-  /** Notes the signs that a valid file may not mean what its author intended. */
-  #noteDoubts(cells: readonly string[]): void {
-    const { delimiter, type, fields = [] } = this.#options;
+  /** Throws if a valid row may not mean what its author intended. */
+  #checkMeaning(row: Row): void {
     if (this.#isFirstRow) {
-      const keyNames = keyNamesIn(Object.keys(this.#template), this.#options);
-      const names = [...keyNames, ...(type?.keys() ?? []), ...fields];
-      const values = new Set(cells.map(folded));
-      if (names.some((name) => name && values.has(folded(name))))
-        this.#note(
-          "the first record contains a field's name; if it is the header, use --header-line",
-        );
+      const { key, type } = this.#options;
+      const names = key
+        ? keyNamesIn(Object.keys(this.#template), this.#options)
+        : [...(type?.keys() ?? [])];
+      checkFirstRecord(row, this.#others, names, this.#options);
     }
-    this.#isFirstRow = false;
-    const mayBeDump =
-      delimiter === '\t' || cells.length === 1 || this.#options.null?.includes('\\N');
-    for (const cell of cells) {
-      if (mayBeDump && hasEscapes(cell, this.#options))
-        this.#note("backslashes are stored as written; for a database's escapes, use --unescape");
-      if (delimiter === '\t' && cell.includes('\t'))
-        this.#note('quotes enclose a tab; if they are ordinary characters, use --no-quotes');
-      if (cell === '' || (cell[0] !== ' ' && cell[cell.length - 1] !== ' ')) continue;
-      if (cell.startsWith(' "')) this.#note('quotes that follow a space are stored as text');
-      if (!this.#options.trim)
-        this.#note('some cells start or end with spaces, which only --trim removes from text');
-    }
+    this.#checker.check(row);
   }
 
   #defaultName(column: number): string {

@@ -28,6 +28,7 @@ export interface SampleRow {
   readonly start: number;
   readonly end: number;
   readonly cells: readonly string[];
+  readonly hasInvalidQuotes?: boolean;
 }
 
 interface ParsedRow {
@@ -96,7 +97,13 @@ export function sampleRows(lines: readonly string[], dialect: Dialect): SampleRo
     const [{ cells, text, error }] = parseRows(`${lines.slice(start).join('\n')}\n`, dialect, 1);
     if (error === undefined) rows.push({ start, end: start + 1 + countLineBreaks(text), cells });
     else if (error.code === 'MissingQuotes' && start > 0) break;
-    else rows.push({ start, end: start + 1, cells: lines[start].split(dialect.delimiter) });
+    else
+      rows.push({
+        start,
+        end: start + 1,
+        cells: lines[start].split(dialect.delimiter),
+        hasInvalidQuotes: true,
+      });
   }
   return rows.filter(({ cells }) => widthOf(cells) > 0);
 }

@@ -1,6 +1,7 @@
 /** Finds the delimiter and the header from the shape of the first rows, if no flag names a field. */
 import { show } from '../../../common/arguments.ts';
-import { checkIsHeader, NO_HEADER_REMEDY } from './csv-first-row.ts';
+import { firstRecordError, headsNumbers, isNumeric } from './csv-end-rows.ts';
+import { checkIsHeader, noHeaderRemedy } from './csv-first-row.ts';
 import {
   type Dialect,
   type Header,
@@ -9,13 +10,10 @@ import {
   sampleRows,
   widthOf,
 } from './csv-rows.ts';
-import { NULL_LIKE } from './field-types.ts';
-import { atLine, inputError, type Note, type RecordOptions } from './record.ts';
+import { atLine, inputError, type RecordOptions, showFlag } from './record.ts';
 
 /** In order of preference. Cells that contain commas are more common than cells with tabs or semicolons. */
 const DELIMITERS = ['\t', ';', ',', '|'];
-
-type Cells = Pick<SampleRow, 'cells'>;
 
 /** The rows that are not blank, split at one delimiter. */
 interface Table {
@@ -27,33 +25,62 @@ interface Table {
   readonly misfits: number;
 }
 
-/** Throws ERR_INVALID_ARGUMENT if either of two lines may be the header, or if no line is. */
-export function headerByShape(lines: string[], options: RecordOptions, note: Note): Header {
+/** Throws ERR_INVALID_ARGUMENT if two delimiters fit, if two lines may be the header, or if no line is. */
+export function headerByShape(lines: string[], options: RecordOptions): Header {
   const { delimiter, headerLine, fields, quotes = true } = options;
   const isFirst = (headerLine ?? fields) !== undefined;
   const fitsFields = ({ header }: Table): number => Number(header.cells.length === fields?.length);
+  const invalidRows = ({ header, records }: Table): number =>
+    [header, ...records].filter((row) => row.hasInvalidQuotes).length;
   const compare = (a: Table, b: Table): number =>
     fitsFields(b) - fitsFields(a) ||
     a.misfits - b.misfits ||
     a.header.start - b.header.start ||
-    b.header.cells.length - a.header.cells.length;
+    b.header.cells.length - a.header.cells.length ||
+    invalidRows(a) - invalidRows(b);
   const tables = (delimiter === undefined ? DELIMITERS : [delimiter])
     .flatMap((tried) => tableOf(lines, { delimiter: tried, quotes }, isFirst) ?? [])
     .sort(compare);
-  const [chosen, other] = tables.map(({ dialect }) => show(dialect.delimiter));
-  if (other && compare(tables[0], tables[1]) === 0)
-    note(`the rows are split at ${chosen}, but ${other} fits as well; to choose, use --delimiter`);
+  if (tables.length > 1 && compare(tables[0], tables[1]) === 0) throw delimiterError(tables);
   const dialect = { delimiter: delimiter ?? ',', quotes };
   const [header, ...records] = sampleRows(lines, dialect);
   if (header === undefined) return { dialect, skipped: 0 };
   const [table = { dialect, titles: [], header, records, misfits: 0 }] = tables;
   if (isFirst) return { dialect: table.dialect, skipped: 0 };
-  const rival = rivalHeader(table, tables, options.null ?? []);
-  if ((rival?.start ?? Infinity) > table.header.start) checkIsHeader(table.header, table.records);
-  if (rival === undefined) return { dialect: table.dialect, skipped: table.header.start };
-  const [first, second] = [rival.start + 1, table.header.start + 1].sort((a, b) => a - b);
-  const remedy = `use --header-line ${first} if it is the header, or --header-line ${second} to skip it`;
-  throw atLine(first, inputError(`this line may be a title; ${remedy}; ${NO_HEADER_REMEDY}`));
+  checkHeader(table, tables, { ...options, delimiter: table.dialect.delimiter });
+  return { dialect: table.dialect, skipped: table.header.start };
+}
+
+function delimiterError([first, second]: readonly Table[]): unknown {
+  const delimiters = [first, second].map(({ dialect }) => dialect.delimiter);
+  const flags = delimiters.map((one) => showFlag('--delimiter', one.replace('\t', 'tab')));
+  const text = `the rows can be split at ${delimiters.map(show).join(' or at ')}`;
+  return atLine(first.header.start + 1, inputError(`${text}; use ${flags.join(' or ')}`));
+}
+
+function checkHeader(table: Table, all: readonly Table[], options: RecordOptions): void {
+  const { header } = table;
+  const nulls = options.null ?? [];
+  const rival = rivalHeader(table, all, nulls);
+  if (rival !== undefined) {
+    const [first, second] = [rival.start + 1, header.start + 1].sort((a, b) => a - b);
+    const remedy = `use --header-line ${first} if it is the header, or --header-line ${second} to skip it`;
+    const text = `this line may be a title; ${remedy}; ${noHeaderRemedy(header.cells)}`;
+    throw atLine(first, inputError(text));
+  }
+  const records = table.records.slice(options.skipFirst);
+  const [first, ...others] = records;
+  // No flag confirms this header, so the row below it may be the header.
+  if (
+    first &&
+    !options.keepFirst &&
+    !first.cells.some(isNumeric) &&
+    headsNumbers(first, others, nulls)
+  ) {
+    const line = first.start + 1;
+    throw atLine(line, firstRecordError({ line, cells: first.cells }, options, true));
+  }
+  checkIsHeader(header, records);
 }
 
 /** The header is the first row that is as wide as a typical row. Returns undefined for a single column. */
@@ -91,7 +118,7 @@ function rivalHeader(
   const earlier = all.find(
     (other) => other.header.start < header.start && 2 * other.misfits <= other.records.length,
   );
-  return earlier?.header ?? (mayBeTitle(table, nulls) ? records[0] : undefined);
+  return earlier?.header ?? (mayBeTitle(table) ? records[0] : undefined);
 }
 
 /** Whether the rows above the header are a title, rather than the start of a single column. */
@@ -104,39 +131,10 @@ function isEvidentHeader({ titles, header, records }: Table, nulls: readonly str
   return titles.length === 1 && !header.cells.some(isValue);
 }
 
-/** Whether the first record looks like a header below a title. */
-function mayBeTitle(
-  { header, records: [first, ...others] }: Table,
-  nulls: readonly string[],
-): boolean {
+/** Whether the layout shows that the first record may be a header below a title. */
+function mayBeTitle({ header, records: [first, ...others] }: Table): boolean {
   if (others.length === 0) return false;
   const followsGap = first.start - header.end > others[0].start - first.end;
   if (first.cells.some(isNumeric)) return followsGap && header.cells.some(isNumeric);
-  return (
-    followsGap || widthOf(first.cells) > widthOf(header.cells) || headsNumbers(first, others, nulls)
-  );
-}
-
-/** Whether the first record differs from all others as a title or a header would. */
-export function isOutlier([first, ...others]: readonly Cells[], nulls: readonly string[]): boolean {
-  if (others.length < 2) return false;
-  const isTitle = widthOf(first.cells) === 1 && others.every(({ cells }) => widthOf(cells) > 2);
-  return isTitle || headsNumbers(first, others, nulls);
-}
-
-/** Whether `row` has a word above a column of numbers. */
-function headsNumbers(row: Cells, below: readonly Cells[], nulls: readonly string[]): boolean {
-  const hasValue = (cell = ''): boolean =>
-    !isBlank(cell) && !NULL_LIKE.test(cell.trim()) && !nulls.includes(cell);
-  return row.cells.some((name, column) => {
-    const values = below.map(({ cells }) => cells[column]).filter((cell) => hasValue(cell));
-    return (
-      /^\s*\p{L}/u.test(name) && hasValue(name) && values.length > 0 && values.every(isNumeric)
-    );
-  });
-}
-
-/** Whether the cell is a number, a date or a time. */
-function isNumeric(cell: string): boolean {
-  return /^\s*[+-]?\.?\d[\d\s.,:/TZ+-]*$/.test(cell);
+  return followsGap || widthOf(first.cells) > widthOf(header.cells);
 }

@@ -22,6 +22,7 @@ type Entries = readonly (readonly [unknown, unknown])[];
 
 const test = suite('export records');
 const EXACT = '--no-escape-formulas';
+const CSV_TARGETS = ['a.csv', `a.csv ${EXACT}`];
 const EXPORTED = { exported: true, key: 'key' };
 let [store, folder] = ['', ''];
 
@@ -45,7 +46,7 @@ async function exportAs(name: string, ...flags: string[]) {
 
 async function assertRoundTrip(entries: Entries, name: string, flags: string, context = name) {
   await createStore(entries);
-  const { file } = await exportAs(name, EXACT);
+  const { file } = await exportAs(name);
   const directory = temporaryDirectory();
   const args = ['--map', 'm', '--exported', ...flags.split(' ').filter(Boolean)];
   const { code, err } = await run('import', directory, file, ...args);
@@ -57,7 +58,7 @@ async function assertRoundTrip(entries: Entries, name: string, flags: string, co
 }
 
 /** Exports each map, and reads it back as `import --exported` does, but without creating a store. */
-async function assertReadBack(maps: readonly Entries[], names: readonly string[], repeat = '') {
+async function assertReadBack(maps: readonly Entries[], targets: readonly string[], repeat = '') {
   store = temporaryDirectory();
   {
     await using tango = await open({ directory: store });
@@ -67,9 +68,13 @@ async function assertReadBack(maps: readonly Entries[], names: readonly string[]
     }
   }
   for (const [i, entries] of maps.entries())
-    for (const name of names) {
-      const [file, context] = [join(folder, name), `${name}: ${JSON.stringify(entries)} ${repeat}`];
-      assert.is((await run('export', store, file, '--map', `m${i}`, EXACT)).code, 0, context);
+    for (const target of targets) {
+      const [name, ...flags] = target.split(' ');
+      const [file, context] = [
+        join(folder, name),
+        `${target}: ${JSON.stringify(entries)} ${repeat}`,
+      ];
+      assert.is((await run('export', store, file, '--map', `m${i}`, ...flags)).code, 0, context);
       const { records, notes } = await read(chunksOf(readFileSync(file)), { ...EXPORTED, file });
       const found = records.map((one) => [one.fields.key, storedValue(one, EXPORTED, () => {})]);
       deepStrictEqual(found, entries, context);
@@ -163,7 +168,9 @@ test('import does not guess the form of an export', async () => {
     [['a', { city: 'Oslo', '': '', column3: 'x' }]],
     ['api|key', 'a|b', '', 'key', ' ', 'Total'].map((key) => [key, {}] as const),
     [['', {}]],
-    ['kg', '1', '2', '3'].map((key) => [key, { n: key }] as const),
+    ['kg', '1', '2', '3', 'Total'].map((key) => [key, { n: key }] as const),
+    ['\\N', 'a\\nb'].map((key) => [key, {}] as const),
+    [['a', { ' b': ' c' }]],
   ];
   await assertReadBack(maps, ['a.csv']);
   await assertRoundTrip(maps[3], 'a.csv', '');
@@ -188,19 +195,33 @@ test('import reads an export that a spreadsheet has saved again', async () => {
   await assertRejected('id,n\na,1\n', /the header has no field "key"/, EXPORTED);
 });
 
-test('import notes escaped formulas, and stores them as written', async () => {
-  for (const [text, isNoted] of Object.entries({
-    "key,v\r\na,'=1\r\n": true,
-    "key,v\r\n' -1,b\r\n": true,
-    "key,'@v\r\na,b\r\n": true,
-    "key,v\r\n'tis,=1\r\n": false,
-  })) {
-    const { notes, values } = await read(chunksOf(text), EXPORTED);
-    assert.equal(
-      [notes.join().includes(EXACT), JSON.stringify(values).includes("'")],
-      [isNoted, true],
-    );
-  }
+test('import restores formulas and apostrophes, whether or not the export escapes them', async () => {
+  const texts = ['+47 22', '@ann', '-1', "'=1", "''+1, 2", "' -1", "'tis", "'", '\n', "'\t"];
+  const maps: Entries[] = [
+    texts.map((text) => [text, { v: text }] as const),
+    [['+47 22', { '@h': '=1' }]],
+    [['a', { "'=h": 'x' }]],
+    [["'=1", {}]],
+  ];
+  await assertReadBack(maps, [...CSV_TARGETS, `a.csv --bom ${EXACT}`]);
+  await createStore([['k', { '[a]': "'=1", b: '=2' }]]);
+  const { text } = await exportAs('a.csv', '--fields', '[a],key', EXACT);
+  assert.is(text, `[a],"key"\r\n'=1,k\r\n`);
+  await assertValues(text, [{ '[a]': "'=1", key: 'k' }], EXPORTED);
+  assert.is((await exportAs('a.csv', '--fields', 'key,b', EXACT)).text, 'key,b\r\nk,=2\r\n');
+  // A spreadsheet has saved these again.
+  for (const saved of [`"key","v"\n"a","'+47"\n`, "key;v\na;'+47\n"])
+    await assertValues(saved, [{ key: 'a', v: '+47' }], EXPORTED);
+  await assertValues("key,v\na,'+47\n", [{ key: 'a', v: "'+47" }], { key: 'key' });
+});
+
+test('CSV that would lack a lone surrogate needs --partial', async () => {
+  const entries: Entries = [['a', { v: '😀'.slice(0, 1) }]];
+  await assertRoundTrip(entries, 'a.jsonl', '');
+  const { code, err } = await run('export', store, join(folder, 'a.csv'), '--map', 'm');
+  assert.match(err, /not exported: lone surrogates.*key="a".*\nERR_UNSUPPORTED: .*--partial/);
+  assert.is(code, 1);
+  assert.is((await exportAs('b.csv', '--partial')).text, 'key,v\r\na,\ufffd\r\n');
 });
 
 test('--bom starts CSV with a byte-order mark, which import removes', async () => {
@@ -280,6 +301,7 @@ test('import reads generated field names and keys back, also if there are none',
     'column2',
     '__proto__',
     'Total',
+    "'=",
     ...'|;,\t"\'.=[{< \r\n\0\ufeff1',
   ];
   const text = fc.string({ unit: fc.constantFrom(...pieces), maxLength: 4 });
@@ -292,7 +314,7 @@ test('import reads generated field names and keys back, also if there are none',
   for (const seed of seedsOf(amount('SEEDS', { short: 1, long: 40 }))) {
     const sample = [[], ...(await fc.sample(maps, { seed, numRuns: 16 }))];
     const repeat = `to repeat: SEED=${seed} node ${import.meta.filename}`;
-    await assertReadBack(sample, ['a.csv', 'a.jsonl'], repeat);
+    await assertReadBack(sample, [...CSV_TARGETS, 'a.jsonl'], repeat);
   }
 });
 

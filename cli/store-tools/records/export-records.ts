@@ -1,13 +1,15 @@
 /** `tangolog export --map`: writes one map as CSV or JSON Lines (docs/guides/exporting.md). */
+
 import { setFlagsFromString } from 'node:v8';
 import { hint, isPlain, show } from '../../../common/arguments.ts';
 import { TangoError } from '../../../common/tango-error.ts';
-import { CsvWriter } from '../../../common/text/csv.ts';
+import { CsvWriter, isEscaped } from '../../../common/text/csv.ts';
 import type { NamedObject } from '../../../runtime/objects/hosting/directory.ts';
 import type { Tango } from '../../../runtime/tango.ts';
 import { classOfObject } from '../../../tango-objects/export/classes.ts';
 import { ReplicatedMap } from '../../../tango-objects/map/replicated-map.ts';
 import { isHidden } from '../../../tango-objects/monitoring/object-info.ts';
+import { exactHeader } from './exported-text.ts';
 import { toCell, toJsonObject } from './plain-values.ts';
 import { type Fields, inputError, listFields } from './record.ts';
 import { KEY_FIELD, placeOf } from './record-fields.ts';
@@ -25,30 +27,53 @@ export interface MapExportOptions {
   readonly escapeFormulas?: boolean | undefined;
 }
 
+type Pair = [name: string, value: unknown];
 type Entries = Iterable<readonly [key: unknown, value: unknown]>;
 
-/** Throws ERR_NO_OBJECT, ERR_TYPE_MISMATCH or ERR_INVALID_ARGUMENT. */
+/**
+ * Throws ERR_NO_OBJECT, ERR_TYPE_MISMATCH or ERR_INVALID_ARGUMENT.
+ * @param missing Receives a message if the lines lack some of the map's text.
+ */
 export async function* recordLines(
   tango: Tango,
   objects: readonly NamedObject[],
-  { map, format, fields, bom, escapeFormulas }: MapExportOptions,
+  { map, format, fields, bom, escapeFormulas = true }: MapExportOptions,
   notes: Set<string>,
+  missing: string[],
 ): AsyncGenerator<string> {
   if (!process.versions.bun) setFlagsFromString(SMALL_HEAP);
   const rows = rowsOf(await openMap(tango, objects, map), notes);
   if (fields) checkNames(rows(), fields);
-  const csv = format === 'csv' ? new CsvWriter(escapeFormulas) : undefined;
-  const names = fields ?? (csv && namesOf(rows()));
-  if (csv && names) yield (bom ? '\ufeff' : '') + csv.format([names]);
-  for (const row of rows()) {
-    const pairs = (names ?? namesOf([row], Infinity)).map((name): [string, unknown] => {
+  const pairsOf = (row: Fields, names: readonly string[]): Pair[] =>
+    names.map((name) => {
       const place = fields || Object.hasOwn(row, name) ? placeOf(row, name) : undefined;
       return [name, place?.[0][place[1]]];
     });
-    if (csv) yield csv.format([pairs.map(([, value]) => toCell(value, [row]))]);
-    else yield `${toJsonObject(pairs, [row])}\n`;
+  if (format === 'jsonl') {
+    for (const row of rows())
+      yield `${toJsonObject(pairsOf(row, fields ?? namesOf([row], Infinity)), [row])}\n`;
+    return;
   }
-  if (csv?.note) notes.add(csv.note);
+  const csv = new CsvWriter(escapeFormulas);
+  let isExact = false;
+  const inspect = (row: Fields): Fields => {
+    const values = fields ? pairsOf(row, fields).map(([, value]) => value) : Object.values(row);
+    isExact ||= values.some(isEscaped);
+    return row;
+  };
+  if (fields && !escapeFormulas) for (const row of rows()) inspect(row);
+  const names = fields ?? namesOf(escapeFormulas ? rows() : rows().map(inspect));
+  isExact ||= !escapeFormulas && names.some(isEscaped);
+  const checked = (line: string, row?: Fields): string => {
+    if (line.isWellFormed() || missing.length > 0) return line;
+    const place = row ? `the record with key=${show(row.key)}` : 'the header';
+    missing.push(`lone surrogates, first in ${place}; --format jsonl retains them`);
+    return line;
+  };
+  yield (bom ? '\ufeff' : '') + checked(isExact ? exactHeader(names) : csv.format([names]));
+  for (const row of rows())
+    yield checked(csv.format([pairsOf(row, names).map(([, value]) => toCell(value, [row]))]), row);
+  if (csv.note) notes.add(csv.note);
 }
 
 async function openMap(tango: Tango, all: readonly NamedObject[], name: string): Promise<Entries> {
@@ -68,7 +93,7 @@ async function openMap(tango: Tango, all: readonly NamedObject[], name: string):
 }
 
 /** Makes one object of each entry. `import --exported` reverses this (record-fields.ts). */
-function rowsOf(entries: Entries, notes: Set<string>): () => Iterable<Fields> {
+function rowsOf(entries: Entries, notes: Set<string>): () => Generator<Fields> {
   let valueName: string | undefined;
   const renamed = ([name, value]: [string, unknown]): [string, unknown] => {
     if (!KEY_FIELD.test(name)) return [name, value];

@@ -135,6 +135,13 @@ test('names the line of an invalid key or value, and leaves no store', async () 
   }
 });
 
+test('leaves no map if the last of many rows may have totals', async () => {
+  const text = `${csvOf(3000)}Total,3000\n`;
+  await assertFails(text, /^ERR_INVALID_ARGUMENT: line 3002: .*--skip-last 1 .*--keep-last/m);
+  assert.not.ok(existsSync(directory));
+  assert.match((await importText(text, [...FLAGS, '--skip-last', '1'])).out, '3,000 records');
+});
+
 test('rejects flags that do not fit', async () => {
   await assertFails('', /--no-quotes needs --map/, ['--no-quotes'], 2);
   for (const flags of [
@@ -151,6 +158,11 @@ test('rejects flags that do not fit', async () => {
     '--entries --fields a',
     '--fields a,a',
     '--fields ,',
+    '--skip-last 1001',
+    '--crlf',
+    '--keep-returns --unescape --trim',
+    '--keep-backslashes --unescape',
+    '--json-lines --entries',
   ])
     await assertFails('', new RegExp(flags.split(' ')[0]), [...FLAGS, ...flags.split(' ')], 2);
 });

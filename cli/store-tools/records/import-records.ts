@@ -31,7 +31,7 @@ export interface RecordImportOptions extends RecordOptions {
 
 export interface ImportedRecords {
   readonly records: number;
-  /** The decisions that the user may want to check, such as skipped lines. */
+  /** What the import has done besides storing the records, such as skipping a title. */
   readonly notes: readonly string[];
 }
 

@@ -25,21 +25,21 @@ import { RecordKeys } from './record-keys.ts';
  * a record may start, so that each token belongs to a known line, and each byte to a known record.
  */
 const PIECES = /\r\n?|\n|\{[^\r\n{}]*\}?|[^\r\n{}]+\}?|\}/g;
+/** Python writes these words for numbers that are not finite. */
+const NOT_FINITE = /(?:^|[:,[]) *-?(NaN|Infinity) *(?:$|[,\]}])/;
 const OBJECTS_ONLY = 'a record must be a JSON object, such as {"id":1}';
 
-/** @param isLines Whether the file is named as JSON Lines, in which every object is a record. */
 export async function* jsonRecords(
   chunks: AsyncIterable<string>,
   options: RecordOptions,
   note: Note,
-  isLines: boolean,
 ): RecordBatches {
   const reader = new JsonReader(options, note);
   for await (const chunk of chunks) {
     const records = reader.read(chunk);
     if (records.length > 0) yield records;
   }
-  const rest = reader.end(note, isLines);
+  const rest = reader.end();
   if (rest.length > 0) yield rest;
 }
 
@@ -83,7 +83,7 @@ class JsonReader {
   }
 
   /** Returns the last records. Throws if the input is incomplete, or if `--type` names a missing field. */
-  end(note: Note, isLines: boolean): InputRecord[] {
+  end(): InputRecord[] {
     if (!this.#builder.done || this.#isInContainer || this.#wrapper.isOpen) {
       const isArray = this.#isInContainer && !this.#options.entries;
       const outer = isArray ? 'the array' : 'the object around the records';
@@ -93,13 +93,11 @@ class JsonReader {
       );
     }
     this.#readPiece(undefined);
-    const { remedy = 'use --entries', hasArrays } = this.#wrapper;
-    if (this.#isSingleObject && hasArrays && !isLines) {
-      const text = 'the input is a single object that seems to contain the records';
-      throw inputError(`${text}; ${remedy}, or --key to import it as one record`);
+    const { remedy } = this.#wrapper;
+    if (this.#isSingleObject && remedy !== undefined) {
+      const text = 'the input is a single object that may contain the records';
+      throw inputError(`${text}; ${remedy}, or --json-lines to import it as one record`);
     }
-    if (this.#isSingleObject)
-      note(`the single object becomes one record; if it holds the records, ${remedy}`);
     this.#converter.end();
     return this.#completed;
   }
@@ -149,9 +147,9 @@ class JsonReader {
     } catch (error) {
       const near = piece?.trim() ? `, near ${show(piece.trim())}` : '';
       const isLater = !this.#builder.done && this.#startLine < this.#line;
-      throw inputError(
-        (error as TangoError).message + near + (isLater ? ` on line ${this.#line}` : ''),
-      );
+      const text = (error as TangoError).message + near + (isLater ? ` on line ${this.#line}` : '');
+      const word = NOT_FINITE.exec(piece ?? '')?.[1];
+      throw inputError(word ? `${text}; JSON has no ${word}, so write null or a string` : text);
     }
   }
 
@@ -185,8 +183,8 @@ class JsonReader {
 
   #complete(value: unknown): void {
     const [line, name, fields] = [this.#startLine, this.#name, isObject(value) ? value : {}];
-    this.#isSingleObject =
-      this.#count === 0 && !this.#isInContainer && this.#options.key === undefined;
+    const { key, jsonLines } = this.#options;
+    this.#isSingleObject = this.#count === 0 && !this.#isInContainer && !key && !jsonLines;
     if (this.#count === 0) this.#checkFirstRecord(fields);
     this.#converter.convert(fields);
     const property = name === undefined ? undefined : { name, value };

@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import {
+  assertDoubt,
   assertRejected,
   assertValues,
   chunksOf,
@@ -61,7 +62,11 @@ test('rejects a wrong path and a malformed object', async () => {
 test('lists the arrays of a single object, unless it is a record', async () => {
   const value = { id: 1, n: [1], data: { items: [{ inner: [{}] }] }, 'a.b': [{}] };
   const text = JSON.stringify(value);
-  await assertRejected(text, /; use --records data.items or --records '"a.b"', or --key/, NO_KEY);
+  await assertRejected(
+    text,
+    /; use --records data.items or --records '"a.b"', or --json-lines/,
+    NO_KEY,
+  );
   await assertValues(text, [value]);
   await assertValues(`[${text}]`, [value], NO_KEY);
   await assertValues(`${text}\n${text}`, [value, value], NO_KEY);
@@ -102,22 +107,24 @@ test('rejects --entries for other input', async () => {
   await assertRejected('{"a":{"b":{}}}', /no array at .*add --entries/, { records: ['a'] });
 });
 
-test('suggests --entries for an object that maps ids to records', async () => {
+test('stops at a single object that may map ids to records', async () => {
   const withOrders = { a: { orders: [{}] }, b: { orders: [{}] }, c: { orders: [] } };
   for (const [value, flags] of [
-    [usersOf(3), '--entries'],
+    [usersOf(50), '--entries'],
+    [usersOf(1), '--entries'],
+    [{}, '--entries'],
+    [{ ...usersOf(2), deleted: null }, '--entries'],
+    [{ ann: { city: 'Oslo' }, bob: { age: 7 } }, '--entries'],
+    [{ count: 3, ...usersOf(3) }, '--entries'],
+    [{ version: 1, users: usersOf(2) }, '--records users --entries'],
     [withOrders, '--entries'],
     [{ $schema: 'x', ...usersOf(20) }, '--entries'],
     [{ users: usersOf(3) }, '--records users --entries'],
     [{ version: 1, data: { users: usersOf(20) } }, '--records data.users --entries'],
   ] as const) {
     const text = JSON.stringify(value);
-    if (value === withOrders) await assertRejected(text, /; use --entries, or --key/, NO_KEY);
-    else {
-      const { values, notes } = await read(chunksOf(text), NO_KEY);
-      assert.equal(values, [value]);
-      assert.match(notes.join(), new RegExp(`becomes one record; .*, use ${flags}$`));
-    }
+    await assertDoubt(text, undefined, { '--json-lines': [value] }, '');
+    await assertRejected(text, new RegExp(`; use ${flags}, or --json-lines`), NO_KEY);
     await assertRejected(text, new RegExp(`no key "id".*use ${flags}$`));
     await assertValues(`${text}\n${text}`, [value, value], NO_KEY);
   }
@@ -130,17 +137,17 @@ test('the only line of a file that is named as JSON Lines is a record', async ()
   await assertRejected('{"items":[{}]}\n', /use --records items/, { ...NO_KEY, file: 'a.json' });
 });
 
-test('imports any other single object as one record, with a note', async () => {
+test('imports any other single object as one record', async () => {
   for (const value of [
-    { billing: { city: 'Oslo' }, shipping: { city: 'Rome' } },
-    { server: { port: 1 }, db: { url: 'x' }, log: { level: 2 } },
-    { id: 1, names: usersOf(19) },
+    { id: 7, billing: { city: 'Oslo' }, shipping: { city: 'Rome' } },
+    { v: 1, server: { port: 1 }, db: { url: 'x' }, log: { level: 2 } },
+    { id: 1, profile: { address: { city: 'Oslo' }, theme: { dark: true } } },
+    { x: 1, y: null },
   ]) {
     const { values, notes } = await read(chunksOf(JSON.stringify(value)), NO_KEY);
-    assert.equal(values, [value]);
-    assert.match(notes.join(), '--entries');
+    assert.equal([values, notes], [[value], []]);
   }
-  assert.equal((await read(chunksOf('{"a":1}\n{"a":2}'), NO_KEY)).notes, []);
+  await assertRejected('a\n1', /--json-lines applies only to JSON/, { jsonLines: true });
 });
 
 test('streams the entries of an object above the size limit', async () => {

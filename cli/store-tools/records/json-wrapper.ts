@@ -6,8 +6,8 @@ import { isObject } from './record-fields.ts';
 
 /** The most paths that a message lists. */
 const LISTED_PATHS_MAX = 20;
-/** The fewest objects that are taken for the values of a map, if they share a field, and in any case. */
-const [SIMILAR_VALUES_MIN, VALUES_MIN] = [3, 20];
+/** The fewest objects in a map: alone, beside other values, and if they share no field. */
+const [SIMILAR_MIN, SIMILAR_MIXED_MIN, DISSIMILAR_MIN] = [2, 3, 20];
 const MAP_DEPTH_MAX = 4;
 
 export class JsonWrapper {
@@ -20,8 +20,6 @@ export class JsonWrapper {
   readonly #path: (string | number)[] = [];
   /** The flags for each array or map of objects seen so far, unless it is inside an array. */
   #flags = new Set<string>();
-  /** Whether it has seen an array of objects. Read-only outside this class. */
-  hasArrays = false;
   #isFound = false;
   #hasObjectAtPath = false;
 
@@ -41,19 +39,22 @@ export class JsonWrapper {
     return this.#flags.size === 0 ? undefined : `use ${[...this.#flags].join(' or ')}`;
   }
 
-  /** Extends the remedy if the top-level object maps ids to records, or contains an object that does. */
-  findMap(value: Fields, path: readonly string[] = [], isInRecord = false): void {
+  /** Extends the remedy if the top-level object may map ids to records, or contains an object that may. */
+  findMap(value: Fields, path: readonly string[] = []): void {
     const names = Object.keys(value).filter((name) => isObject(value[name]));
     const objects = names.map((name) => value[name] as Fields);
-    const isRecord = isInRecord || names.length < Object.keys(value).length;
+    // A deleted record may be null.
+    const isMixed = Object.values(value).some((one) => one !== null && !isObject(one));
     const isShared = (field: string): boolean => objects.every((one) => Object.hasOwn(one, field));
-    const areSimilar = !isRecord && Object.keys(objects[0] ?? {}).some(isShared);
-    if (objects.length >= (areSimilar ? SIMILAR_VALUES_MIN : VALUES_MIN)) {
+    const areSimilar = Object.keys(objects[0] ?? {}).some(isShared);
+    const similarMin = isMixed ? SIMILAR_MIXED_MIN : SIMILAR_MIN;
+    if (objects.length >= (areSimilar ? similarMin : DISSIMILAR_MIN)) {
       // The arrays that were seen belong to the records.
       if (path.length === 0) this.#flags = new Set(['--entries']);
       else this.#addFlag(path, ' --entries');
     } else if (path.length < MAP_DEPTH_MAX)
-      for (const [i, one] of objects.entries()) this.findMap(one, [...path, names[i]], isRecord);
+      for (const [i, one] of objects.entries()) this.findMap(one, [...path, names[i]]);
+    if (path.length === 0 && !isMixed && this.#flags.size === 0) this.#flags.add('--entries');
   }
 
   /** Returns true if the token starts the wanted array or object. The caller consumes the rest of it. */
@@ -97,7 +98,6 @@ export class JsonWrapper {
   #addArray(): void {
     const firstIndex = this.#path.findIndex((step) => typeof step === 'number');
     if (firstIndex <= 0 || firstIndex < this.#path.length - 1) return;
-    this.hasArrays = true;
     this.#addFlag(this.#path.slice(0, -1) as string[]);
   }
 

@@ -7,7 +7,7 @@ import { type Fields, inputError } from './record.ts';
 type Path = readonly [row: Fields, ...unknown[]];
 
 export function toCell(value: unknown, path: Path): Cell {
-  if (typeof value === 'number' || typeof value === 'bigint') return { number: digitsOf(value) };
+  if (typeof value === 'number' || typeof value === 'bigint') return { written: digitsOf(value) };
   const plain = simplified(value);
   return typeof plain === 'string' ? plain : plain === null ? undefined : toPlainJson(value, path);
 }

@@ -133,6 +133,13 @@ const REJECTED: Record<string, readonly [Input, RegExp, Options?]> = {
 for (const [name, [input, message, options]] of Object.entries(REJECTED))
   test(`rejects ${name}`, () => assertRejected(input, message, options));
 
+test('names the words that Python writes for numbers that are not finite', async () => {
+  for (const word of ['NaN', 'Infinity', '-Infinity']) {
+    const { message } = await errorOf(() => read(chunksOf(`{"id":1,"v":${word}}\n{"id":2}\n`)));
+    assert.match(message, `JSON has no ${word.replace('-', '')}, so write null`);
+  }
+});
+
 test('rejects HTML and XML, but not a table with angle brackets', async () => {
   const NO_KEY = { key: undefined };
   for (const text of [
@@ -185,7 +192,7 @@ test('does not mistake a record that contains the name of the key for the header
     'id,name,\nID,indonesia,big\nFR,france,\n',
     'id\n1\nen|id\n',
   ]) {
-    const { records } = await read(chunksOf(text));
+    const { records } = await read(chunksOf(text), { keepFirst: text.includes('ID') });
     assert.equal(
       records.map(({ line }) => line),
       [2, 3],
@@ -194,19 +201,12 @@ test('does not mistake a record that contains the name of the key for the header
   }
 });
 
-test('notes the signs of a wrong header and of unintended quotes', async () => {
-  const notesOf = async (text: string) => (await read(chunksOf(text))).notes.join();
-  assert.match(await notesOf('Sorted by,id\nid,name\n1,a'), '--header-line');
-  assert.match(await notesOf('id\tn\n1\t"a\n2\t5"'), '--no-quotes');
-  assert.match(await notesOf('id,n\n1, "a"'), 'follow a space');
-});
-
 test('finds the header and the delimiter without a key', async () => {
   for (const [text, names, count] of [
     ['kind\ngull\ngull\n', ['kind'], 2],
     ['note\na\nb;c\nd;e\nf\ng|h\n', ['note'], 5],
     ['a;b\n1,5;2,5\n3,5;4,5\n', ['a', 'b'], 2],
-    ['name;price, EUR\nx;1,5\n', ['name', 'price, EUR'], 1],
+    ['name;price, EUR\nx;1,5\ny;2\n', ['name', 'price, EUR'], 2],
     ['a,tags\n1,x|y|z\n2,x|y|z\n', ['a', 'tags'], 2],
     ['"a,b";"c"\n"1,2";"3"\n', ['a,b', 'c'], 1],
     ['a,b,c\n1,,\n2,x,\n3,x,\n', ['a', 'b', 'c'], 3],
@@ -221,13 +221,12 @@ test('finds the header and the delimiter without a key', async () => {
   ] as const) {
     const { values, notes } = await read(chunksOf(text), { key: undefined });
     assert.equal([Object.keys(values[0]), values.length], [names, count], text);
-    assert.match(notes.join(), /line \d is the header \(if it is a title, use --header-line\)/);
+    assert.match(notes.join(), `the fields are "${names[0]}"`);
   }
 });
 
 test('asks for --header-line if a title has the shape of a header', async () => {
   for (const text of [
-    'Prices, 2026\nname,price\nlamp,5\n',
     'Staff, north\n\nname,city\nAnn,Rome\n',
     'Report,2026,\nname,a,b\nx,y,z\nx,y,z\n',
     'a,b\n1,2,3\n4,5,6\n',
@@ -235,7 +234,6 @@ test('asks for --header-line if a title has the shape of a header', async () => 
     'genres\nAction|Drama\nComedy|Drama\n',
     'a,b\nx,1\n\nc,d,e\nx,1,2\ny,2,3\n',
     'x\n"a"\t1\n"b"\t2\n',
-    'Sales, 2026\nname,n\nA,1\nC,\n',
     'Sales, 2026\n\nregion,2025\nA,1\nB,2\n',
     'Exported,today,\nname,city,x\nA,Oslo,\nB,Rome,\n',
     'Report\n\nname\nA\nB\n',
@@ -245,26 +243,14 @@ test('asks for --header-line if a title has the shape of a header', async () => 
     await assertRejected(text, /^line 1: .*--header-line 1 .*--header-line [2-4] /, {
       key: undefined,
     });
+  for (const text of ['Prices, 2026\nname,price\nlamp,5\n', 'Sales, 2026\nname,n\nA,1\nC,\n'])
+    await assertRejected(text, /^line 2: .*--keep-first .*--header-line 2$/, { key: undefined });
   const options = { key: undefined, headerLine: 2 };
   await assertValues('Prices, 2026\nname;v\nx;1,5\n', [{ name: 'x', v: '1,5' }], options);
   await assertValues('A, B\nname,v\nx,1\n', [{ name: 'x', v: 1 }], {
     ...options,
     ...typed('number'),
   });
-});
-
-test('notes a last row of totals, and names it in an error', async () => {
-  for (const [rows, count] of [
-    ['1,5\nTotal,5\n,\n', 1],
-    ['1,5\n,TOTALS:', 1],
-    ['Total,5\nTotally,5', 0],
-  ] as const) {
-    const { values, notes } = await read(chunksOf(`id,v\n${rows}`));
-    assert.is(values.length, 2);
-    assert.is(notes.filter((note) => /line 3, starts with "Total"/.test(note)).length, count);
-  }
-  await assertRejected('id,v\n1,5\nTotal,5', /^line 3: .*row of totals/, typed('number', 'id'));
-  await assertRejected('id,v\n1,5\nTotal: 5', /^line 3: .*row of totals/);
 });
 
 test('reads a single column whose name contains a comma', async () => {
@@ -364,7 +350,8 @@ test('reads random CSV with the right cells and lines, wherever the chunks end',
       text += Object.values(record.fields).map(quote).join(delimiter) + end;
       return record;
     });
-    deepStrictEqual((await read(chunksOf(text, size))).records, expected);
+    const asWritten = { keepBackslashes: true, keepFirst: true, quotes: true };
+    deepStrictEqual((await read(chunksOf(text, size), asWritten)).records, expected);
   });
 });
 

@@ -10,6 +10,18 @@ import { inputError, type Note, type RecordBatches, type RecordOptions } from '.
 const MARKUP =
   /^\s*<(?:!doctype\s|\?xml\s|html[\s>]|h1>|a href=|(?=.*<\/)[^<>]+> *(?:[\r\n]\s*)?<)/is;
 const LINES = /\.(?:jsonl|ndjson)(?:\.gz)?$/i;
+/** The flags that would change the records, and so must not be ignored for the other format. */
+const JSON_FLAGS = [
+  ['records', '--records'],
+  ['entries', '--entries'],
+  ['jsonLines', '--json-lines'],
+] as const;
+const CSV_FLAGS = [
+  ['fields', '--fields'],
+  ['unescape', '--unescape'],
+  ['skipFirst', '--skip-first'],
+  ['skipLast', '--skip-last'],
+] as const;
 
 export interface RecordInput {
   readonly source: AsyncIterable<Uint8Array>;
@@ -27,19 +39,20 @@ export async function* readRecords(
   const { head, all } = await peekText(chunks, (text) => /^\s*[^\s<]\s*\S/.test(text));
   if (head === '' && options.exported) return;
   if (head.trim() === '') throw inputError('the input is empty');
-  const isExportedCsv = options.exported && /^(?:[^"\r\n]*,)?key[,\r\n]/.test(head);
+  const isExportedCsv = options.exported && /^(?:[^"\r\n]*,)?(?:key|"key")[,\r\n]/.test(head);
   const isCsv = isExportedCsv || (options.delimiter ?? options.headerLine) !== undefined;
   if (!isCsv && MARKUP.test(head))
     throw inputError('the input is HTML or XML, perhaps an error page; for CSV, use --header-line');
-  const jsonFlag = options.records ? '--records' : options.entries && '--entries';
-  const csvFlag = options.fields ? '--fields' : options.unescape && '--unescape';
+  const jsonFlag = JSON_FLAGS.find(([name]) => options[name])?.[1];
+  const csvFlag = CSV_FLAGS.find(([name]) => options[name])?.[1];
   if (!isCsv && isJson(head, file)) {
-    if (!csvFlag) return yield* jsonRecords(all, options, note, LINES.test(file));
+    const jsonLines = options.jsonLines ?? LINES.test(file);
+    if (!csvFlag) return yield* jsonRecords(all, { ...options, jsonLines }, note);
     throw inputError(`${csvFlag} does not apply to JSON; if the input is CSV, add --delimiter`);
   }
   if (jsonFlag) throw inputError(`${jsonFlag} applies only to JSON, but the input is not JSON`);
   if (!options.unescape) return yield* csvRecords(all, options, note);
-  yield* csvRecords(hideReturns(all, options, note), { delimiter: '\t', ...options }, note);
+  yield* csvRecords(hideReturns(all, options), { delimiter: '\t', ...options }, note);
 }
 
 /** The name decides only if the first characters are ambiguous, as in a header such as `[id],[name]`. */

@@ -7,7 +7,9 @@ import { isKnownZone } from '../../../common/time-zones.ts';
 import { namesOf } from '../../../tango-objects/indexes/field-paths.ts';
 import { FIELD_TYPES, type FieldType, type RecordOptions } from './record.ts';
 
-const CSV_FLAGS = ['delimiter', 'headerLine', 'fields', 'unescape'];
+const CSV_FLAGS = ['delimiter', 'headerLine', 'fields', 'unescape', 'skipFirst', 'skipLast'];
+/** The import retains the rows that it skips, because only the end of the input identifies the last rows. */
+const SKIPPED_ROWS = { min: 0, max: 1000 };
 /** A name after its comma. Quotes enclose a comma only if they enclose the name, or a step of its path. */
 const LISTED_NAME = /,((?:(?<=[,.]\s*)"(?:[^"]|"")*"(?=\s*(?:[,.]|$))|[^,])*)/g;
 
@@ -38,6 +40,11 @@ export function recordOptions(): Option[] {
       pathOption,
     ).conflicts(CSV_FLAGS),
     new Option('--entries', 'make each property of a JSON object an entry').conflicts(CSV_FLAGS),
+    new Option('--json-lines', 'make even a single JSON object a record').conflicts([
+      ...CSV_FLAGS,
+      'records',
+      'entries',
+    ]),
     option(
       '--type <field=type>',
       `convert a field to ${FIELD_TYPES.join(', ')}; repeatable`,
@@ -72,9 +79,30 @@ export function recordOptions(): Option[] {
       integerOption('--header-line', { min: 1, max: 1_000_000 }),
     ),
     option('--fields <names>', 'name the columns of CSV without a header: id,name', fieldsOf),
+    ...rowOptions('first', 'units'),
+    ...rowOptions('last', 'totals'),
     new Option('--unescape', 'decode the backslashes of a text dump').implies({ quotes: false }),
+    new Option('--keep-backslashes', 'store backslashes as written').conflicts('unescape'),
+    new Option('--crlf', 'in a text dump, a carriage return at the end of a row is not text'),
+    new Option('--keep-returns', 'in a text dump, every carriage return is text').conflicts([
+      'crlf',
+      'trim',
+    ]),
     new Option('--trim', 'remove the spaces around each CSV cell'),
+    new Option('--keep-spaces', 'store the spaces around each CSV cell').conflicts('trim'),
+    new Option('--quotes', 'let quotes in TSV enclose lines that resemble rows'),
     new Option('--no-quotes', 'treat quotes in CSV or TSV as ordinary characters'),
+  ];
+}
+
+function rowOptions(end: 'first' | 'last', example: string): Option[] {
+  const skip = new Option(
+    `--skip-${end} <rows>`,
+    `skip the ${end} rows of CSV, such as ${example}`,
+  );
+  return [
+    skip.argParser(integerOption(`--skip-${end}`, SKIPPED_ROWS)),
+    new Option(`--keep-${end}`, `store the ${end} row even if it resembles ${example}`),
   ];
 }
 
@@ -83,12 +111,17 @@ export function recordFlagsOf(command: Command): RecordFlags | undefined {
   const { map, partial, ...others } = command.opts<Partial<RecordFlags> & { partial?: true }>();
   if (map === undefined) {
     const isGiven = (option: Option) =>
-      command.getOptionValueSource(option.attributeName()) === 'cli';
+      command.getOptionValueSource(option.attributeName()) === 'cli' &&
+      option.negate === (command.getOptionValue(option.attributeName()) === false);
     const given = recordOptions().find(isGiven);
     if (given === undefined) return undefined;
     throw new UsageError(`${given.long} needs --map, the name of the new map`);
   }
   if (partial) throw new UsageError('--partial applies only to an export, not with --map');
+  if ((others.crlf || others.keepReturns) && !others.unescape)
+    throw new UsageError(
+      `${others.crlf ? '--crlf' : '--keep-returns'} applies only with --unescape`,
+    );
   return { ...others, map, ...(others.exported && { key: 'key' }) };
 }
 

@@ -34,6 +34,7 @@ export interface RecordOptions {
   /** The names of the path. */
   readonly records?: readonly string[] | undefined;
   readonly entries?: boolean | undefined;
+  readonly jsonLines?: boolean | undefined;
   readonly null?: readonly string[] | undefined;
   readonly dateOrder?: 'dmy' | 'mdy' | undefined;
   readonly timeZone?: string | undefined;
@@ -42,14 +43,22 @@ export interface RecordOptions {
   readonly delimiter?: string | undefined;
   readonly headerLine?: number | undefined;
   readonly fields?: readonly string[] | undefined;
+  readonly skipFirst?: number | undefined;
+  readonly keepFirst?: boolean | undefined;
+  readonly skipLast?: number | undefined;
+  readonly keepLast?: boolean | undefined;
   readonly unescape?: boolean | undefined;
+  readonly keepBackslashes?: boolean | undefined;
+  readonly crlf?: boolean | undefined;
+  readonly keepReturns?: boolean | undefined;
   readonly quotes?: boolean | undefined;
   readonly trim?: boolean | undefined;
+  readonly keepSpaces?: boolean | undefined;
   readonly decimal?: '.' | ',' | undefined;
   readonly bigIntegers?: 'bigint' | 'string' | undefined;
 }
 
-/** Reports a decision that the user may want to check. A repeated text is shown once. */
+/** Reports what the import has done. A doubt is an error instead. A repeated text is shown once. */
 export type Note = (text: string) => void;
 
 export function inputError(text: string): TangoError {
@@ -76,18 +85,19 @@ function isTangoError(error: unknown): error is TangoError {
   return error instanceof Error && error.name === 'TangoError';
 }
 
-/** Whether the first value that is not empty starts with the word `Total`. */
+/** Whether the first value that is not empty starts with a word such as `Total`, or is `Sum`. */
 export function isTotals(values: readonly unknown[]): boolean {
   const first = values.find(
     (value) => value !== null && (typeof value !== 'string' || value.trim() !== ''),
   );
-  return typeof first === 'string' && /^\s*(?:grand )?totals?\b/i.test(first);
+  return typeof first === 'string' && /^\s*(?:(?:grand |sub-?)?totals?\b|sum[:\s]*$)/i.test(first);
 }
 
 /** Extends the message of a TangoError if its row seems to hold totals. */
 export function withTotalsRemedy(error: unknown, values: readonly unknown[]): unknown {
   if (!isTangoError(error) || !isTotals(values)) return error;
-  return new TangoError(error.code, `${error.message}; if this is a row of totals, remove it`);
+  const remedy = 'if this is a row of totals, remove it or, at the end of CSV, use --skip-last 1';
+  return new TangoError(error.code, `${error.message}; ${remedy}`);
 }
 
 /** Returns a flag with its value, quoted for a POSIX shell if necessary. */

@@ -1,9 +1,12 @@
 /** Runs the readers of CSV and JSON without a store. The key is `id` unless the options replace it. */
+
 import { deepStrictEqual } from 'node:assert';
+import { Command } from 'commander';
 import * as assert from 'uvu/assert';
 import { errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { readRecords } from '../records/read-records.ts';
 import type { FieldType, InputRecord, RecordOptions } from '../records/record.ts';
+import { recordFlagsOf, recordOptions } from '../records/record-flags.ts';
 
 export type Options = Partial<RecordOptions> & { readonly file?: string };
 export type Input = string | Buffer;
@@ -43,6 +46,45 @@ export async function assertRejected(
     assert.match(error.message, message, `${error.message} must match ${message}`);
     assert.is(error.code, 'ERR_INVALID_ARGUMENT');
   }
+}
+
+/**
+ * Asserts that the import stops, that its message names each answer, and that each answer gives its records.
+ * @param answers The expected values, by the flags as a user would copy them from the message.
+ */
+export async function assertDoubt(
+  input: Input,
+  line: number | undefined,
+  answers: Readonly<Record<string, unknown[]>>,
+  flags = '--key id',
+): Promise<void> {
+  await assertRejected(input, line ? new RegExp(`^line ${line}: `) : /^(?!line)/, optionsOf(flags));
+  const { message } = await errorOf(() => read(chunksOf(input), optionsOf(flags)));
+  for (const [answer, values] of Object.entries(answers)) {
+    assert.match(
+      message,
+      new RegExp(`${RegExp.escape(answer)}(?:[;,]? |$)`),
+      `${answer}: ${message}`,
+    );
+    await assertValues(input, values, optionsOf(`${flags} ${answer}`));
+  }
+}
+
+/** Parses flags whose values have no spaces. */
+export function optionsOf(flags: string): Options {
+  const command = new Command().exitOverride();
+  for (const option of recordOptions()) command.addOption(option);
+  const words = flags.replaceAll("'", '').split(' ').filter(Boolean);
+  return {
+    key: undefined,
+    ...recordFlagsOf(command.parse(['--map', 'm', ...words], { from: 'user' })),
+  };
+}
+
+/** Returns the records of rows without quotes, in the form that the import should store. */
+export function recordsOf(header: string, rows: readonly string[]): unknown[] {
+  const names = header.split(',');
+  return rows.map((row) => Object.fromEntries(row.split(',').map((cell, i) => [names[i], cell])));
 }
 
 export const typed = (type: FieldType, field = 'v'): Options => ({
