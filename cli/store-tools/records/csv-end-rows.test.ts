@@ -31,7 +31,15 @@ test('stops at a first row that may have units or a title', async () => {
 });
 
 test('accepts a first record with a missing or qualified number', async () => {
-  for (const row of ['z,Bern,', 'z,Bern,-', 'z,Bern,NA', 'z,Bern,<5', 'z,Bern,$5', 'z,,7'])
+  for (const row of [
+    'z,Bern,',
+    'z,Bern,-',
+    'z,Bern,NA',
+    'z,Bern,<5',
+    'z,Bern,$5',
+    'z,Bern,５',
+    'z,,7',
+  ])
     for (const key of ['id', undefined])
       await assertValues(csvOf(row, ...ROWS), valuesOf(row, ...ROWS), { key });
   const values = [{ id: 'z', city: 'Bern', kg: null }, ...valuesOf(...ROWS)];
@@ -94,11 +102,22 @@ test('accepts a record that resembles totals if another record follows it', asyn
   await assertValues('id\nTotal\nword\n', [{ id: 'Total' }, { id: 'word' }]);
 });
 
-test('names --skip-last if the last row is invalid', async () => {
-  const typed = optionsOf('--key id --type id=number');
-  await assertRejected('id,v\n1,5\nTotal,5', /^line 3: .*row of totals.*--skip-last 1/, typed);
-  await assertRejected('id,v\n1,5\nTotal: 5', /^line 3: .*row of totals.*--skip-last 1/);
+test('names --skip-last if the last rows are invalid as records', async () => {
+  const answer = (rows: number) => ({ [`--skip-last ${rows}`]: [{ id: 1, v: '5' }] });
+  const flags = '--key id --type id=number';
+  await assertDoubt('id,v\n1,5\nTotal,5', 3, answer(1), flags);
+  await assertDoubt('id,v\n1,5\nTotal: 5\nEnd', 3, answer(2), flags);
+  await assertRejected('id,v\n1,5\nTotal,5\n2,5', /^line 3: .*row of totals/, optionsOf(flags));
   await assertRejected('id,v\n1,5\n```', /^line 3: .*row="```".*--skip-last/);
+});
+
+test('finds units in a short table that ends with other text', async () => {
+  const answers = { '--skip-first 1': recordsOf('id,v', ['1,5', '2,6']) };
+  for (const [units, last] of [
+    ['x,kg', 'Source,scales'],
+    ['year,', 'Total,11'],
+  ])
+    await assertDoubt(`id,v\n${units}\n1,5\n2,6\n${last}\n`, 2, answers, '--key id --skip-last 1');
 });
 
 test('skips rows of any width, wherever the chunks end, and reports them', async () => {

@@ -49,6 +49,8 @@ test('rejects a first row that may be a record, unless it is named as the header
     'Ann,$5\nBob,$12\n',
     'Ann,10:30\nBob,11:15\n',
     'Ann,+47 22 00\nBob,+1 555 0100\n',
+    'Ann,NULL\nBob,5\n',
+    'Ann,true\nBob,false\n',
     'A001,Ann\nA002,Bob\n',
     'Ann,admin\nBob,user\nCy,admin\n',
     '7,Ann,five\n3,Bob,5\n',
@@ -73,7 +75,7 @@ test('rejects a first row that may be a record, unless it is named as the header
 test('names a flag that imports every row of a table without a header', async () => {
   const rows = ['Ann,34', 'Bob,27', 'Cid,51'];
   const answers = {
-    '--fields a,b': recordsOf('a,b', rows),
+    '--fields column1,column2': recordsOf('column1,column2', rows),
     '--header-line 1': recordsOf(rows[0], rows.slice(1)),
   };
   // The other flags do not confirm the header.

@@ -4,20 +4,22 @@ import { NULL_LIKE } from './field-types.ts';
 import { atLine, inputError } from './record.ts';
 
 /** The most columns for which a message has a complete `--fields`. */
-const EXAMPLE_NAMES = [...'abcdefghijklmnopqrstuvwxyz'];
+const EXAMPLE_NAMES_MAX = 20;
 /** The kinds of cells that are not words. */
 const KINDS = Object.entries({
   integer: /^[+-]?\d+$/,
   fraction: /^[+-]?(?:\d[\d,]*)?[.,]\d+(?:e[+-]?\d+)?$/i,
   date: /^\d+[-/. ](?:\d\d?|[a-z]{3})[-/. ]\d+(?:$|[T ]\d)/i,
   identifier: /^(?:[\w.+-]+@[\w-]+\.[\w.-]+|https?:\/\/\S+|[\da-f-]{32,})$/i,
+  boolean: /^(?:true|false)$/i,
   other: /^[^\p{L}\d]*\d\P{L}*$/u,
 });
 const NUMBERS = ['integer', 'fraction', 'other'];
 
-export function noHeaderRemedy({ length }: readonly string[]): string {
-  const names = EXAMPLE_NAMES.slice(0, length).join() + (length > EXAMPLE_NAMES.length ? ',…' : '');
-  return `if the file has no header, name the columns with --fields ${names}`;
+export function noHeaderRemedy(cells: readonly string[]): string {
+  const names = cells.slice(0, EXAMPLE_NAMES_MAX).map((_, column) => `column${column + 1}`);
+  const more = cells.length > names.length ? ',…' : '';
+  return `if the file has no header, name the columns with --fields ${names.join()}${more}`;
 }
 
 /** Throws ERR_INVALID_ARGUMENT if `first` may be a record like the rows below it. */
@@ -43,7 +45,8 @@ export function checkIsHeader(first: SampleRow, below: readonly SampleRow[]): vo
 
 /** Returns the kind of `cell` if it resembles a value of its column, or else `name` or `unknown`. */
 function roleOf(cell: string, column: readonly string[]): string {
-  if (!hasValue(cell)) return 'unknown';
+  // A word such as `NULL` can occur in any column.
+  if (!hasValue(cell)) return cell === '' ? 'unknown' : 'word';
   const [kind, others] = [kindOf(cell), column.map(kindOf)];
   if (kind !== 'word') {
     const isAlike = (other: string): boolean =>

@@ -43,11 +43,16 @@ export async function* csvRecords(
   }
   const table = await peekText(skipLines(file.all, skipped), isEnough);
   const sample = sampleRows(completeLines(table.head), dialect);
+  // In a short table, the sample includes the last rows.
+  if (flags.skipLast && !isEnough(table.head)) sample.splice(-flags.skipLast);
   const options = { ...flags, delimiter: dialect.delimiter };
   // With --header-line, the names in --fields replace a header.
   const names = flags.headerLine === undefined ? flags.fields : undefined;
   let columns = names && new Columns(names, sample, options, note);
-  const ends = new EndRows(options);
+  const ends = new EndRows(
+    options,
+    sample.some(({ cells }) => cells.length > 1),
+  );
   let hasApostrophes: boolean | undefined;
   for await (const rows of csvRows(table.all, dialect, headerLine + skipped)) {
     // In an exported map, only an empty line is not a record.
@@ -72,8 +77,11 @@ function columnsOf(
   options: RecordOptions,
   note: Note,
 ): Columns {
-  if (options.headerLine === undefined && /^[\d,]*$/.test(options.key ?? ''))
-    note(listFields(undefined, cells.map((cell) => cell.trim()).filter(Boolean)));
+  // No key confirms this header.
+  if (options.headerLine === undefined && /^[\d,]*$/.test(options.key ?? '')) {
+    const names = cells.map((cell) => cell.trim()).filter(Boolean);
+    note(`line ${line} is the header: ${listFields(undefined, names)}`);
+  }
   try {
     return new Columns(options.fields ?? cells, sample, options, note);
   } catch (error) {
@@ -159,7 +167,7 @@ class Columns {
           ? `quote a cell that contains ${delimiter}, and remove a surplus ${delimiter} at the end`
           : `add the missing ${delimiter}, or remove the line if it is not a record`;
       const other = this.#isFirstRow
-        ? '; for a header or title, use --header-line, and for a row of units, --skip-first 1'
+        ? '; for a header or title, use --header-line, and for a row of units, --skip-first'
         : cells.length > length
           ? ''
           : '; --skip-last skips rows at the end';

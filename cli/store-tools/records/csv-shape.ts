@@ -1,6 +1,6 @@
 /** Finds the delimiter and the header from the shape of the first rows, if no flag names a field. */
 import { show } from '../../../common/arguments.ts';
-import { firstRecordError, headsNumbers, isNumeric } from './csv-end-rows.ts';
+import { firstRecordError, isNumeric, wordAboveNumbers } from './csv-end-rows.ts';
 import { checkIsHeader, noHeaderRemedy } from './csv-first-row.ts';
 import {
   type Dialect,
@@ -71,14 +71,11 @@ function checkHeader(table: Table, all: readonly Table[], options: RecordOptions
   const records = table.records.slice(options.skipFirst);
   const [first, ...others] = records;
   // No flag confirms this header, so the row below it may be the header.
-  if (
-    first &&
-    !options.keepFirst &&
-    !first.cells.some(isNumeric) &&
-    headsNumbers(first, others, nulls)
-  ) {
+  const isSettled = !first || options.keepFirst || first.cells.some(isNumeric);
+  const sign = isSettled ? undefined : wordAboveNumbers(first, others, nulls);
+  if (sign !== undefined) {
     const line = first.start + 1;
-    throw atLine(line, firstRecordError({ line, cells: first.cells }, options, true));
+    throw atLine(line, firstRecordError({ line, cells: first.cells }, sign, options, true));
   }
   checkIsHeader(header, records);
 }
@@ -124,7 +121,7 @@ function rivalHeader(
 /** Whether the rows above the header are a title, rather than the start of a single column. */
 function isEvidentHeader({ titles, header, records }: Table, nulls: readonly string[]): boolean {
   if (isNumeric(header.cells[0])) return false;
-  if (titles[titles.length - 1].end < header.start || headsNumbers(header, records, nulls))
+  if (titles[titles.length - 1].end < header.start || wordAboveNumbers(header, records, nulls))
     return true;
   const isValue = (cell: string, column: number): boolean =>
     isNumeric(cell) || (!isBlank(cell) && records.some(({ cells }) => cells[column] === cell));

@@ -202,6 +202,7 @@ test('import restores formulas and apostrophes, whether or not the export escape
     [['+47 22', { '@h': '=1' }]],
     [['a', { "'=h": 'x' }]],
     [["'=1", {}]],
+    [['a', { v: "'=1", ['long'.repeat(100_000)]: 'x' }]],
   ];
   await assertReadBack(maps, [...CSV_TARGETS, `a.csv --bom ${EXACT}`]);
   await createStore([['k', { '[a]': "'=1", b: '=2' }]]);

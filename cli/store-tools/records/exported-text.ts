@@ -15,7 +15,9 @@ export function exactHeader(names: readonly string[]): string {
 
 /** Compares the whole header, because some programs quote every cell when they save the file again. */
 export function isExactExport(head: string, header: readonly string[]): boolean {
-  return header.includes('key') && head.startsWith(exactHeader(header).slice(0, -'\r\n'.length));
+  // A long header exceeds the head.
+  const start = exactHeader(header).slice(0, -'\r\n'.length).slice(0, head.length);
+  return header.includes('key') && head.startsWith(start);
 }
 
 /** Removes the apostrophes that CsvWriter has added. */

@@ -113,6 +113,7 @@ test('stops at a single object that may map ids to records', async () => {
     [usersOf(50), '--entries'],
     [usersOf(1), '--entries'],
     [{}, '--entries'],
+    [{ ann: [{ n: 1 }], bob: [{ n: 2 }] }, '--records ann or --records bob or --entries'],
     [{ ...usersOf(2), deleted: null }, '--entries'],
     [{ ann: { city: 'Oslo' }, bob: { age: 7 } }, '--entries'],
     [{ count: 3, ...usersOf(3) }, '--entries'],

@@ -54,7 +54,9 @@ export class JsonWrapper {
       else this.#addFlag(path, ' --entries');
     } else if (path.length < MAP_DEPTH_MAX)
       for (const [i, one] of objects.entries()) this.findMap(one, [...path, names[i]]);
-    if (path.length === 0 && !isMixed && this.#flags.size === 0) this.#flags.add('--entries');
+    if (path.length > 0) return;
+    const areLists = this.#flags.size > 1 && Object.values(value).every(Array.isArray);
+    if (areLists || (!isMixed && this.#flags.size === 0)) this.#flags.add('--entries');
   }
 
   /** Returns true if the token starts the wanted array or object. The caller consumes the rest of it. */

@@ -244,7 +244,7 @@ test('asks for --header-line if a title has the shape of a header', async () => 
       key: undefined,
     });
   for (const text of ['Prices, 2026\nname,price\nlamp,5\n', 'Sales, 2026\nname,n\nA,1\nC,\n'])
-    await assertRejected(text, /^line 2: .*--keep-first .*--header-line 2$/, { key: undefined });
+    await assertRejected(text, /^line 2: .*use --header-line 2 .*--keep-first/, { key: undefined });
   const options = { key: undefined, headerLine: 2 };
   await assertValues('Prices, 2026\nname;v\nx;1,5\n', [{ name: 'x', v: '1,5' }], options);
   await assertValues('A, B\nname,v\nx,1\n', [{ name: 'x', v: 1 }], {

@@ -5,11 +5,9 @@ import { type Command, Option } from 'commander';
 import { integerOption, UsageError, wordOption } from '../../../common/text/option-values.ts';
 import { isKnownZone } from '../../../common/time-zones.ts';
 import { namesOf } from '../../../tango-objects/indexes/field-paths.ts';
-import { FIELD_TYPES, type FieldType, type RecordOptions } from './record.ts';
+import { FIELD_TYPES, type FieldType, type RecordOptions, SKIPPED_ROWS_MAX } from './record.ts';
 
 const CSV_FLAGS = ['delimiter', 'headerLine', 'fields', 'unescape', 'skipFirst', 'skipLast'];
-/** The import retains the rows that it skips, because only the end of the input identifies the last rows. */
-const SKIPPED_ROWS = { min: 0, max: 1000 };
 /** A name after its comma. Quotes enclose a comma only if they enclose the name, or a step of its path. */
 const LISTED_NAME = /,((?:(?<=[,.]\s*)"(?:[^"]|"")*"(?=\s*(?:[,.]|$))|[^,])*)/g;
 
@@ -101,7 +99,7 @@ function rowOptions(end: 'first' | 'last', example: string): Option[] {
     `skip the ${end} rows of CSV, such as ${example}`,
   );
   return [
-    skip.argParser(integerOption(`--skip-${end}`, SKIPPED_ROWS)),
+    skip.argParser(integerOption(`--skip-${end}`, { min: 0, max: SKIPPED_ROWS_MAX })),
     new Option(`--keep-${end}`, `store the ${end} row even if it resembles ${example}`),
   ];
 }

@@ -6,6 +6,8 @@ import { CHANGE_BYTES_MAX } from '../../../runtime/objects/values/value-limits.t
 
 /** The largest record, measured as UTF-8 text. It leaves room for a record that grows when it is encoded. */
 export const RECORD_BYTES_MAX = CHANGE_BYTES_MAX / 2;
+/** The most rows that are skipped at each end of a table. The import holds them in memory. */
+export const SKIPPED_ROWS_MAX = 1000;
 /** The most field names that an error message lists. */
 const LISTED_FIELDS_MAX = 100;
 
@@ -96,8 +98,7 @@ export function isTotals(values: readonly unknown[]): boolean {
 /** Extends the message of a TangoError if its row seems to hold totals. */
 export function withTotalsRemedy(error: unknown, values: readonly unknown[]): unknown {
   if (!isTangoError(error) || !isTotals(values)) return error;
-  const remedy = 'if this is a row of totals, remove it or, at the end of CSV, use --skip-last 1';
-  return new TangoError(error.code, `${error.message}; ${remedy}`);
+  return new TangoError(error.code, `${error.message}; if this is a row of totals, remove it`);
 }
 
 /** Returns a flag with its value, quoted for a POSIX shell if necessary. */
