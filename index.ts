@@ -94,6 +94,7 @@ export type {
 export type { JobChange } from './tango-objects/jobs/job-change.ts';
 export type { JobLimit, JobOptions } from './tango-objects/jobs/state/job-options.ts';
 export type {
+  DeleteFailedOptions,
   JobDetails,
   JobInfo,
   JobListOptions,

@@ -73,6 +73,7 @@ export class LogCopies {
       // If etcd is lost, this process's copy may be the only one, so it must still be possible to save it.
       if (synced)
         await unlessAborted(sharedStore || incremental ? synced : synced.catch(() => {}), signal);
+      await this.#storeOptions();
       if (incremental) return this.#step(to, keepMs, signal);
       const { backUp } = await inRootContext(() => import('./store/backup.ts'));
       if (history) return backUp({ ...this.#log, signal }, to);
@@ -94,12 +95,18 @@ export class LogCopies {
       try {
         // Read what other processes have written AFTER they have been locked out.
         views.syncStore();
+        await this.#storeOptions();
         return await migrate(this.#log, options, etcd);
       } catch (error) {
         await backend.cancelMigration();
         throw error;
       }
     });
+  }
+
+  /** A damaged directory or a full log must not prevent the copy. */
+  #storeOptions(): Promise<void> {
+    return this.#on.run(this.#on.views.retention.beforeCopy()).catch(() => {});
   }
 
   async #step(to: string, keepMs: number, signal: AbortSignal | undefined): Promise<number> {

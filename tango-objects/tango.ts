@@ -10,9 +10,11 @@ import type { ObjectPages } from '../runtime/dashboard/dashboard.ts';
 import type { ObjectOptions } from '../runtime/log/durability.ts';
 import type { FeedIterable } from '../runtime/log/feed.ts';
 import { runTimeSliced, timeSliced } from '../runtime/log/time-slices.ts';
+import type { StoredOptions } from '../runtime/objects/base/directory-operations.ts';
 import { inTransactionError } from '../runtime/objects/base/object-binding.ts';
 import { checkName, checkNotHidden, type ObjectType } from '../runtime/objects/base/object-type.ts';
 import { checkCalls, checkSurplus } from '../runtime/objects/base/signatures.ts';
+import { appendToDirectory } from '../runtime/objects/checkpoints/record-appender.ts';
 import type { Change, ChangesOptions } from '../runtime/objects/history/change-feed.ts';
 import { type AttachOptions, attachAs, openAs } from '../runtime/open.ts';
 import type { MigrateOptions } from '../runtime/options/call-options.ts';
@@ -96,6 +98,19 @@ export class Tango extends RuntimeTango {
   /** @internal For `tangolog import`. See Compaction.beginLoad(). */
   static beginLoad(tango: Tango, bytes: number): void {
     tango.world.compaction.beginLoad(bytes);
+  }
+
+  /** @internal For `tangolog import`. Records the options and the maps with a codec that an export has. */
+  static async adopt(
+    tango: Tango,
+    options: StoredOptions | undefined,
+    codecs: readonly string[],
+  ): Promise<void> {
+    const { client, playback, directory, run } = tango.world;
+    if (options !== undefined && !directory.isNew)
+      await run(appendToDirectory(client, playback, { options }));
+    for (const name of codecs)
+      await run(appendToDirectory(client, playback, { codec: directory.find(name)!.id }));
   }
 
   /** @internal Use `open` or `attach`. */
@@ -230,7 +245,7 @@ export class Tango extends RuntimeTango {
    * `values: 'log'` to a {@link TangoLogMap}, which stores its values in the log instead of in memory.
    *
    * @throws `ERR_TYPE_MISMATCH` if the name belongs to another type, or to a map with another `values`
-   *   option.
+   *   option, or if the map has a `codec` and the options have none.
    * @throws `ERR_INVALID_ARGUMENT` if an option is invalid, or the map is already open with other options.
    * @example
    * ```js
@@ -353,8 +368,9 @@ export class Tango extends RuntimeTango {
    * at startup, before you open objects. If several threads or processes call it, one runs the steps and the
    * others wait. If no step is left, it takes no lock and writes nothing. See docs/guides/changing-data.md.
    *
-   * A step is identified by its index, so only ever append to the array. If a step throws, the call rejects
-   * with that error. If it throws or its thread exits, its changes so far remain, and the next caller runs it
+   * The keys of `steps` are the names of the steps, which the log records. Add new steps only at the end, and
+   * never rename or remove one. If a step throws, the call rejects with that error.
+   * If it throws or its thread exits, its changes so far remain, and the next caller runs it
    * again from the start. A step's changes are durable once it is complete, whatever their `durability`.
    * A `TangoError` from a step gets the `outcome` `'unknown'`.
    *
@@ -364,17 +380,21 @@ export class Tango extends RuntimeTango {
    * @throws `ERR_ABORTED` if `signal` is aborted.
    * @throws `ERR_OLD_VERSION` if the log has completed or begun more steps than `steps` has.
    * @throws `ERR_SESSION_EXPIRED` if this thread's session expired during a step, which then does not count.
-   * @throws `ERR_INVALID_ARGUMENT` if `steps` is not an array of functions, or an option is invalid.
+   * @throws `ERR_INVALID_ARGUMENT` if `steps` is not an object of functions, contradicts the recorded
+   *   names, or has a number as a name, or if an option is invalid. No step has then run.
    * @throws `ERR_UNSUPPORTED` inside a transaction or a step.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
    * ```js
-   * const steps = [async (tango) => (await tango.map('config')).set('port', 8080)];
-   * await tango.upgrade(steps);
+   * const addPort = async (tango) => (await tango.map('config')).set('port', 8080);
+   * await tango.upgrade({ addPort });
    * console.log((await tango.map('config')).get('port')); // 8080
    * ```
    */
-  upgrade(steps: readonly UpgradeStep[], options: UpgradeOptions = {}): Promise<void> {
+  upgrade(
+    steps: Readonly<Record<string, UpgradeStep>>,
+    options: UpgradeOptions = {},
+  ): Promise<void> {
     if (this.world.transactions.isInBody) throw inTransactionError('tango.upgrade()');
     return timeSliced(upgrade<Tango>(this, this.world.directory, steps, options));
   }

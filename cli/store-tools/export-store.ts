@@ -115,7 +115,11 @@ function exportTo(
     const onSkipped = ({ name, type }: NamedObject, { message }: Error): void => {
       missing.push(`${JSON.stringify(name)} (${type}): ${message}`);
     };
-    const sizes = { ...store.shape, logBytes: limitOf(store.shape) };
+    const sizes = {
+      ...store.shape,
+      logBytes: limitOf(store.shape),
+      stored: snapshot.storedOptions,
+    };
     const notes = new Set<string>();
     const lines = map
       ? recordLines(tango, objects, map, notes, missing)

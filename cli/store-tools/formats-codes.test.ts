@@ -5,13 +5,13 @@ import * as library from '../../index.ts';
 import { BASE_FIELDS, FORMAT as ETCD_FORMAT } from '../../runtime/cluster/etcd/log-keys.ts';
 import { SURVIVORS_FIELDS } from '../../runtime/cluster/gateway.ts';
 import { INDEX_FIELDS, SECTION_FIELDS } from '../../runtime/objects/base/checkpoint-index.ts';
+import { DIRECTORY_FIELDS } from '../../runtime/objects/base/directory-operations.ts';
 import { isTable, StateReader } from '../../runtime/objects/base/object-state.ts';
 import { type ObjectType, typeNameOf } from '../../runtime/objects/base/object-type.ts';
 import {
   VERSION_UPDATE_BYTES,
   VERSION_UPDATE_TAG,
 } from '../../runtime/objects/base/object-version.ts';
-import { DIRECTORY_FIELDS } from '../../runtime/objects/hosting/directory.ts';
 import { decodeRecord, OtherMark, RECORD_VERSION } from '../../runtime/objects/records/record.ts';
 import { decodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { BYTE_CLASSES, SHORT_ARRAY } from '../../runtime/objects/values/value-format.ts';

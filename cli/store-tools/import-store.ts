@@ -1,4 +1,5 @@
 /** Creates a store from an export, atomically (docs/operations/store-tools.md). */
+
 import { LogMemory } from '../../actors/log-memory.ts';
 import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
@@ -6,7 +7,7 @@ import { count } from '../../common/text/numbers.ts';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { CHANGE_BYTES_MAX } from '../../runtime/objects/values/value-limits.ts';
-import type { OpenOptions } from '../../runtime/options/open-options.ts';
+import { AS_TOOL, type OpenOptions } from '../../runtime/options/open-options.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import {
   EXPIRED,
@@ -18,7 +19,8 @@ import { classOfLine } from '../../tango-objects/export/classes.ts';
 import { ExportMarks, isMark } from '../../tango-objects/export/export-marks.ts';
 import { InvalidJsonError, parseLine } from '../../tango-objects/export/json-lines.ts';
 import { findWrongUnit } from '../../tango-objects/export/time-units.ts';
-import { open, type Tango } from '../../tango-objects/tango.ts';
+import { ReplicatedMap } from '../../tango-objects/map/replicated-map.ts';
+import { open, Tango } from '../../tango-objects/tango.ts';
 import { createStore, RECORDS_HINT } from './create-store.ts';
 import { unzipped } from './export-source.ts';
 import { textLines } from './text-lines.ts';
@@ -102,7 +104,14 @@ async function writeObjects(
   const logBytes = chosen ?? sizes?.logBytes;
   // Without a limit, earlier checkpoints would only write the same data several times.
   const compaction = logBytes === undefined || logBytes === Infinity ? false : undefined;
-  const options: OpenOptions = { ...sizes, logBytes, directory, durability: 'later', compaction };
+  const options: OpenOptions = {
+    ...AS_TOOL,
+    ...sizes,
+    logBytes,
+    directory,
+    durability: 'later',
+    compaction,
+  };
   await using tango = await open(options).catch((error) => {
     throw sizes === undefined ? error : lineError(number, error as Error);
   });
@@ -130,6 +139,7 @@ async function writeObjects(
     notes.push('this export is from an earlier version, so a missing end cannot be detected');
   notes.push(...(await objects.end(isPartial)));
   report?.(() => `${describe()}, writing a checkpoint`);
+  await Tango.adopt(tango, marks.stored, objects.withCodec);
   // The imported state of custom classes has no log entries, so only this checkpoint stores it. The entries
   // before the checkpoint are not needed.
   await tango.forget(await tango.checkpoint());
@@ -219,6 +229,7 @@ function checkFirstLine(start: Buffer): boolean {
 
 interface StartedObject {
   readonly className: string;
+  readonly codec: true | undefined;
   readonly object: ObjectImporter;
   /** The number of the object's most recent line. */
   line: number;
@@ -252,12 +263,22 @@ class NewObjects {
     return this.#started.size - Number(this.#started.has(UPGRADES_NAME));
   }
 
+  get withCodec(): string[] {
+    return [...this.#started].flatMap(([name, { codec }]) => (codec ? [name] : []));
+  }
+
   /** Imports one line. Returns false, and does nothing, if the line needs importLine(). */
   tryImport({ number: line, length, fields: all }: ReadLine): boolean {
-    const { object: name, class: className, ...fields } = all;
+    const { object: name, class: className, codec, ...fields } = all;
     const started = this.#started.get(name as string);
     const isFull = this.#pending.length >= PENDING_MAX || this.#pendingLength >= PENDING_LENGTH_MAX;
-    if (started === undefined || started.className !== className || isFull) return false;
+    if (
+      started === undefined ||
+      started.className !== className ||
+      started.codec !== codec ||
+      isFull
+    )
+      return false;
     started.line = line;
     this.lines++;
     if (Object.keys(fields).length === 0) return true;
@@ -278,8 +299,7 @@ class NewObjects {
 
   /** Like tryImport(), but first waits for the changes in flight, or creates the line's object. */
   async importLine(read: ReadLine): Promise<void> {
-    const { object: name, class: className, ...fields } = read.fields;
-    await this.#start(read.number, name, className, fields).catch((error) => {
+    await this.#start(read.number, read.fields).catch((error) => {
       throw lineError(read.number, error);
     });
     while (!this.tryImport(read)) await this.#settled();
@@ -336,17 +356,27 @@ class NewObjects {
       throw lineError(this.#failure.line, this.#failure.error as Error);
   }
 
-  async #start(line: number, name: unknown, type: unknown, fields: Fields): Promise<void> {
+  async #start(line: number, all: Fields): Promise<void> {
+    const { object: name, class: type, codec, ...fields } = all;
     if (typeof name !== 'string' || typeof type !== 'string') {
       throw new LineError('"object" and "class" are required, and must be strings');
     }
     const known = this.#started.get(name);
-    if (known?.className === type) return;
+    if (known?.className === type) {
+      if (known.codec === codec) return;
+      throw new LineError(`"codec" must be the same in all lines of ${show(name)}`);
+    }
     if (known !== undefined) {
       throw new LineError(`${show(name)} has class ${show(known.className)} in earlier lines`);
     }
-    const object = await classOfLine(type, fields).beginImport(this.#tango, name);
-    this.#started.set(name, { className: type, object, line });
+    const lines = classOfLine(type, fields);
+    if (
+      codec !== undefined &&
+      (codec !== true || !(lines.type?.prototype instanceof ReplicatedMap))
+    )
+      throw new LineError('"codec" must be true, and only a map can have it');
+    const object = await lines.beginImport(this.#tango, name);
+    this.#started.set(name, { className: type, codec, object, line });
   }
 }
 

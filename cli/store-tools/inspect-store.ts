@@ -171,9 +171,11 @@ function logRows({ first, tail, lastBatch }: LogReport): string[][] {
 
 function upgradeRows({ upgrades }: StoreReport): string[][] {
   if (upgrades === undefined) return [];
-  const { begun, completed } = upgrades;
+  const { begun, completed, names } = upgrades;
+  const last =
+    names === undefined ? '' : ` (the last to begin was ${JSON.stringify(names.at(-1))})`;
   const unfinished = begun > completed ? `, step ${begun} begun` : '';
-  return [['upgrades', `${count(completed, 'step')} completed${unfinished}`]];
+  return [['upgrades', `${count(completed, 'step')} completed${unfinished}${last}`]];
 }
 
 function objectTable(objects: readonly ObjectReport[]): string {

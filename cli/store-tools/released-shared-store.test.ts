@@ -55,8 +55,8 @@ const released = suite('released shared store');
 
 async function checkUpgrades(tango: Tango): Promise<void> {
   const step = async (): Promise<void> => assert.unreachable('a completed step ran again');
-  assert.is(await codeOf(() => tango.upgrade([step])), 'ERR_OLD_VERSION');
-  await tango.upgrade([step, step]);
+  assert.is(await codeOf(() => tango.upgrade({ step1: step })), 'ERR_OLD_VERSION');
+  await tango.upgrade({ step1: step, step2: step });
 }
 
 async function checkMaps(tango: Tango): Promise<void> {

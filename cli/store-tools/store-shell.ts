@@ -10,6 +10,7 @@ import { show } from '../../common/arguments.ts';
 import { interruptible, SIGNALS } from '../../common/interrupts.ts';
 // Use the package's bundle, from which the application's custom classes import their base class.
 import { open, type Tango, TangoError } from '../../index.ts';
+import { AS_TOOL } from '../../runtime/options/open-options.ts';
 import { canShare } from '../../runtime/store/files/network-file-systems.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
 
@@ -38,9 +39,10 @@ export async function runShell(directory: string, flags: ShellFlags): Promise<bo
   const { readOnly = false, partial = false } = flags;
   // Reports a missing store with the same code as the other commands.
   new ReadOnlyStore(directory)[Symbol.dispose]();
-  // A store does not record `historyBytes` or `compaction`, so any automatic trim could remove history that
-  // the application retains. The store supplies the sizes.
+  // A store of format 4 or earlier does not record `historyBytes` or `compaction`, so any automatic trim could
+  // remove history that the application retains.
   await using tango = await open({
+    ...AS_TOOL,
     directory,
     readOnly,
     processes: canShare(directory),

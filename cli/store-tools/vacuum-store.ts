@@ -2,6 +2,7 @@
 
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { AS_TOOL } from '../../runtime/options/open-options.ts';
 import { STORE_NAME } from '../../runtime/store/files/file-system.ts';
 import { canShare } from '../../runtime/store/files/network-file-systems.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
@@ -21,8 +22,13 @@ export async function vacuumStore(directory: string, partial?: boolean): Promise
   new ReadOnlyStore(directory)[Symbol.dispose]();
   const fileBytes = (): number => statSync(join(directory, STORE_NAME)).size;
   const bytesBefore = fileBytes();
-  // An automatic trim could remove entries of `log.append` before the vacuum refuses to.
-  await using tango = await open({ directory, processes: canShare(directory), compaction: false });
+  // A vacuum that fails must not have trimmed the history.
+  await using tango = await open({
+    ...AS_TOOL,
+    directory,
+    processes: canShare(directory),
+    compaction: false,
+  });
   const { skipped } = await tango.vacuum({ partial });
   await tango.close();
   return { bytesBefore, bytes: fileBytes(), skipped };

@@ -80,7 +80,7 @@ inLongRun(test)(
     const [directory, copy] = [join(root, 'store'), join(root, 'copy')];
     const tango = await logs.openWithThreads({ directory, durability: 'later' });
     await fill(tango);
-    await tango.upgrade([() => {}]);
+    await tango.upgrade({ step1: () => {} });
     await check(tango);
     await check(await tango.at(await tango.sync()));
     const changes: unknown[] = [];
@@ -101,7 +101,7 @@ inLongRun(test)(
     for (const path of [directory, copy]) {
       await using reopened = await open({ directory: path });
       await check(reopened);
-      await reopened.upgrade([() => assert.unreachable('the step ran again')]);
+      await reopened.upgrade({ step1: () => assert.unreachable('the step ran again') });
     }
   },
 );

@@ -42,6 +42,8 @@ class EtcdBackend extends MemoryBackend {
 
   /** Loads no entries: the gateway reads them from etcd later, before its thread reports that it is ready. */
   override async load(): Promise<void> {
+    // Any process may call `log.append`. A search for such entries reads only memory.
+    this.memory.usage.raiseAppendedEnd();
     this.memory.threads.setLastIncarnation(this.#joined.firstIncarnation);
   }
 

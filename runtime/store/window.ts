@@ -48,6 +48,7 @@ export function openWindow(
     }
   }
   trimMissingPrefix(memory, trimMark);
+  memory.usage.raiseAppendedEnd(mark);
   sequencer.raiseWindowMark(mark);
   sequencer.setTail(mark + junk);
   sequencer.raiseDecidedMark(mark + junk);

@@ -10,7 +10,7 @@ import { formatLine } from './json-lines.ts';
 export interface ExportPlan {
   readonly source: ObjectSource;
   readonly objects: readonly NamedObject[];
-  /** The size options that the log was opened with. They are written to the header. */
+  /** The log's sizes and stored options. They are written to the header. */
   readonly sizes: ExportedSizes;
   /**
    * If given, an object that cannot be exported (ERR_UNSUPPORTED) is skipped and reported to this callback.
@@ -40,15 +40,15 @@ export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
       elements++;
       yield elementLine(object, fields);
     }
-    if (elements === 0) yield formatLine({ object: object.name, class: object.type });
+    if (elements === 0) yield elementLine(object, {});
     count += Math.max(1, elements);
   }
   yield formatLine(trailerLine(count));
 }
 
-function elementLine({ name, type }: NamedObject, fields: Fields): string {
+function elementLine({ name, type, codec }: NamedObject, fields: Fields): string {
   try {
-    return formatLine({ object: name, class: type, ...fields });
+    return formatLine({ object: name, class: type, ...(codec && { codec }), ...fields });
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
     const text = `an element is too long for a line of JSON: object=${show(name)}`;

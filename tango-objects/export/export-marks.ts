@@ -3,7 +3,9 @@
  * with, and the trailer shows that the export is complete. Users truncate, concatenate, filter and sort
  * exports, so a file may contain any number of headers and trailers, in any order.
  */
+
 import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
+import type { StoredOptions } from '../../runtime/objects/base/directory-operations.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
 
@@ -15,19 +17,23 @@ const FORMAT_WITHOUT_TRAILER = 1;
 const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as const;
 
 /** `logBytes` is Infinity for a log without a limit. */
-export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]>;
+export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]> & {
+  readonly stored: StoredOptions;
+};
 
 /**
  * Returns the header. Earlier versions wrote their default of 256 MiB (NOMINAL_LOG_BYTES) as `logBytes`,
  * so an import treats that value as no limit. `hasLimit` indicates a real limit of exactly that size.
  */
 export function headerLine(sizes: ExportedSizes): Fields {
-  const { logBytes } = sizes;
+  const { logBytes, stored } = sizes;
   return {
     tangolog: FORMAT,
     ...(Number.isFinite(logBytes) && { logBytes }),
     ...(logBytes === NOMINAL_LOG_BYTES && { hasLimit: true }),
     ...Object.fromEntries(SIZES.map((name) => [name, sizes[name]])),
+    ...(stored.historyBytes !== undefined && { historyBytes: stored.historyBytes }),
+    ...(stored.compaction === false && { compaction: false }),
   };
 }
 
@@ -50,6 +56,8 @@ export class ExportMarks {
   #declaredLines = 0;
   /** True if tangolog wrote the export, which is assumed if the last header read has all of SIZES. */
   isFromTangolog = false;
+  /** The stored options of the first header that has any. */
+  stored: StoredOptions | undefined;
 
   /**
    * Records a header or a trailer. Returns a header's size options for open(), and `{}` for a trailer.
@@ -70,8 +78,17 @@ export class ExportMarks {
       this.#declaredLines += countOf(fields, 'lines');
       return {};
     }
-    checkFields(fields, [], ['logBytes', ...SIZES, 'hasLimit']);
-    const { hasLimit, logBytes, ...sizes } = fields;
+    checkFields(fields, [], ['logBytes', ...SIZES, 'hasLimit', 'historyBytes', 'compaction']);
+    const { hasLimit, logBytes, historyBytes, compaction, ...sizes } = fields;
+    if (compaction !== undefined && compaction !== false)
+      throw new LineError('"compaction" must be false');
+    if (historyBytes !== undefined && historyBytes !== Infinity) countOf(fields, 'historyBytes');
+    if ((historyBytes ?? compaction) !== undefined) {
+      this.stored ??= {
+        ...(typeof historyBytes === 'number' && { historyBytes }),
+        ...(compaction === false && { compaction }),
+      };
+    }
     if (hasLimit !== undefined && hasLimit !== true) throw new LineError('"hasLimit" must be true');
     this.isFromTangolog = SIZES.every((name) => name in fields);
     if (Number(format) <= FORMAT_WITHOUT_TRAILER) this.#hasOldFormat = true;

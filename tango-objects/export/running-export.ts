@@ -2,11 +2,13 @@
  * Implements `tango.export()`. The objects are copied BEFORE the first line is yielded. After that the
  * export no longer needs the log, so a slow or abandoned reader cannot block writers.
  */
+
 import { invalid } from '../../common/arguments.ts';
 import { yieldToEventLoop } from '../../runtime/log/abort.ts';
 import { untilDurableOrRejected } from '../../runtime/log/durable-results.ts';
 import { isSliceOver } from '../../runtime/log/tick-slices.ts';
 import type { NewObject, ObjectType } from '../../runtime/objects/base/object-type.ts';
+import type { Retention } from '../../runtime/objects/compaction/retention.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
 import { isLockTable } from '../monitoring/object-info.ts';
@@ -17,7 +19,7 @@ import { checkExportable } from './unknown-class.ts';
 
 /** Yields the lines of the named objects, or of all objects if `names` is undefined. */
 export async function* exportOpenLog(
-  context: HistoryContext,
+  context: HistoryContext & { readonly retention: Retention },
   names: ReadonlySet<string> | undefined,
 ): AsyncGenerator<string> {
   await context.sync();
@@ -29,7 +31,11 @@ export async function* exportOpenLog(
   // Wait until the copied changes are durable. If the disk is full or has failed, export them anyway.
   await context.run(untilDurableOrRejected(context.client, context.playback.position));
   const { memory } = context.client;
-  const sizes = { ...memory.sizes, logBytes: memory.usage.limit() };
+  const sizes = {
+    ...memory.sizes,
+    logBytes: memory.usage.limit(),
+    stored: context.retention.inherited,
+  };
   for await (const line of exportLines({ source: sourceOf(copies, objects), objects, sizes })) {
     yield line;
     if (isSliceOver()) await yieldToEventLoop();

@@ -5,6 +5,7 @@ import {
   ADD,
   COMPLETE,
   DELETE,
+  DELETE_FAILED,
   DRAIN,
   END_WORKER,
   EXPIRE,
@@ -42,13 +43,14 @@ import type { JobLimit } from './state/job-options.ts';
  *
  *  - `add`, `finish`, `fail`, `delete`: the key of the job that was added, was finished, had a failed
  *    attempt, or was deleted. `fail` also reports an error that was thrown after `job.finish()`.
+ *  - `deleteFailed`: the keys of failed jobs that were deleted.
  *  - `postpone`, `progress`, `runNow`: the key of the job for which `retryIn`, `progress` or `runNow` was
  *    called.
  *  - `result`: the key of a job whose function returned after `job.finish()`.
  *  - `reschedule`: the key of a job that got a new due time, because the clock was set back or its cron
  *    schedule was resumed.
  *  - `limit`, `paused`: the queue got new limits, or was paused or resumed.
- *  - `expire`: finished jobs whose `keepMs` had passed at this time were removed.
+ *  - `expire`: finished and failed jobs whose `keepMs` had passed at this time were removed.
  *  - `take`: a thread asked for the next job.
  *  - `giveBack`: the keys of jobs whose attempts were interrupted by an orderly stop or a crash.
  *  - `pause`: a process called `drain()`.
@@ -63,6 +65,7 @@ export type JobChange<T = unknown> =
   | { readonly fail: string; readonly error: string }
   | { readonly giveBack: readonly string[] }
   | { readonly delete: string }
+  | { readonly deleteFailed: readonly string[] }
   | { readonly postpone: string; readonly delayMs: number }
   | { readonly progress: string; readonly value: unknown }
   | { readonly result: string; readonly value: unknown }
@@ -122,6 +125,8 @@ export function describeJobs(stored: unknown): JobChange {
       return { giveBack: [change[1]] };
     case DELETE:
       return { delete: change[1] };
+    case DELETE_FAILED:
+      return { deleteFailed: change[1] };
     case END_WORKER:
     case RECOVER:
       return { giveBack: change[3] };

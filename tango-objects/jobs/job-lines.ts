@@ -24,7 +24,6 @@ import {
 } from '../export/class-lines.ts';
 import { isMisleadingZone } from './state/job-cron.ts';
 import { checkJob, checkKey, checkLimit, FIELD_NAMES, type JobLimit } from './state/job-options.ts';
-import { FAILED_MAX } from './state/job-table.ts';
 import { blankTerms, repeats } from './state/job-terms.ts';
 import type { SavedEntry, SavedJob, SavedQueue, SavedSpec } from './state/saved-jobs.ts';
 import type { TangoJobs } from './tango-jobs.ts';
@@ -53,7 +52,7 @@ export const jobLines: ViewLines<TangoJobs> = {
 };
 
 function importerOf(jobs: TangoJobs): ObjectImporter {
-  let [failedLines, queueLines] = [0, 0];
+  let queueLines = 0;
   const misleadingZones = new Set<string>();
   return {
     importLine(fields, nowMs) {
@@ -61,7 +60,6 @@ function importerOf(jobs: TangoJobs): ObjectImporter {
       if ('queue' in saved) queueLines++;
       if ('key' in saved) {
         if (saved.isDone && saved.kept!.expiresAt <= nowMs) return EXPIRED;
-        if (saved.isFailed) failedLines++;
         for (const zone of [saved.terms.timeZone, saved.next?.terms.timeZone]) {
           if (zone !== undefined && isMisleadingZone(zone)) misleadingZones.add(zone);
         }
@@ -77,18 +75,8 @@ function importerOf(jobs: TangoJobs): ObjectImporter {
       Array.from(misleadingZones, (zone) => {
         return `the time zone ${zone} is ambiguous, and may not be the zone that you mean`;
       }),
-    losses() {
-      const losses: string[] = [];
-      const omitted = failedLines - jobs.stats().failed;
-      if (omitted > 0) {
-        const [count, total, max] = [omitted, failedLines, FAILED_MAX].map((number) =>
-          number.toLocaleString('en-US'),
-        );
-        losses.push(`${count} of ${total} failed jobs do not fit: a queue retains the last ${max}`);
-      }
-      if (queueLines > 1) losses.push(`only the last of ${queueLines} "queue" lines can be used`);
-      return losses;
-    },
+    losses: () =>
+      queueLines > 1 ? [`only the last of ${queueLines} "queue" lines can be used`] : [],
   };
 }
 

@@ -4,7 +4,7 @@
  * lock's state:
  *
  *   held       its last token and its queue. The first `permits` requests in the queue hold the lock.
- *   released   its last token, while it is among the IDLE_MAX most recently released locks
+ *   released   its last token, while it is among the IDLE_MAX most recently released locks, until a vacuum
  *   forgotten  nothing. Its next token is above the "floor", the highest token of any forgotten lock.
  *
  * Adding or removing a request is O(1), and a rollback is proportional to the changes that it undoes.
@@ -237,6 +237,14 @@ export class LockQueues {
       // Remove from the back, so that the lock is never granted to another request of this session.
       for (const request of own.reverse()) this.remove(request);
     }
+  }
+
+  /** Forgets the released locks, and returns whether there were any. Their next tokens are still higher. */
+  forgetReleased(): boolean {
+    const hadAny = this.#idle.size > 0;
+    this.#floor = Math.max(this.#floor, ...this.#idle.values());
+    this.#idle.clear();
+    return hadAny;
   }
 
   tryOut(): Undo {

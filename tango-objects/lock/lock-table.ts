@@ -19,7 +19,12 @@ import type { ObjectType } from '../../runtime/objects/base/object-type.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
-import { ALWAYS_ALLOWED, GROWTH_OF } from '../../runtime/objects/base/state-growth.ts';
+import {
+  ALWAYS_ALLOWED,
+  FORGET_NAMES,
+  GROWTH_OF,
+  SESSION_ENDS,
+} from '../../runtime/objects/base/state-growth.ts';
 import type { Undo } from '../../runtime/objects/base/undo-scopes.ts';
 import { isCorrupt, isFull } from '../../runtime/objects/records/change-errors.ts';
 import { SPECULATIVE_POSITION } from '../../runtime/objects/records/log-reference.ts';
@@ -37,17 +42,19 @@ import { type Holder, LockQueues, type Request } from './lock-queues.ts';
 
 /**
  * Operation codes, as stored in the log. REQUEST joins a lock's queue, and TRY joins it only if the lock is
- * free. GIVE_UP releases a lock or withdraws a waiting request.
+ * free. GIVE_UP releases a lock or withdraws a waiting request. A vacuum writes FORGET_RELEASED.
  */
 export const REQUEST = 0;
 const TRY = 1;
 const GIVE_UP = 2;
 export const END_SESSION = 3;
+const FORGET_RELEASED = 4;
 const OPERATIONS = new OperationTable('locks', {
   [REQUEST]: 5,
   [TRY]: 5,
   [GIVE_UP]: 5,
   [END_SESSION]: 4,
+  [FORGET_RELEASED]: 1,
 });
 
 type RequestKind = typeof REQUEST | typeof TRY | typeof GIVE_UP;
@@ -62,7 +69,8 @@ type Operation =
       permits?: number,
     ]
   /** Removes an ended session's requests for these locks. `isDead` means that its thread has exited. */
-  | readonly [typeof END_SESSION, session: SessionId, isDead: boolean, locks: readonly string[]];
+  | readonly [typeof END_SESSION, session: SessionId, isDead: boolean, locks: readonly string[]]
+  | readonly [typeof FORGET_RELEASED];
 
 /** The options with which a thread has opened a lock. */
 export interface LockSettings {
@@ -79,7 +87,7 @@ function operationOf(kind: RequestKind, { session, number, lock, permits }: Requ
 /** Converts a stored operation into the form that change feeds report. */
 export function describeOperation(operation: unknown): unknown {
   OPERATIONS.check(operation);
-  const [kind, session] = operation as Operation;
+  const [kind, session] = operation as [RequestKind, SessionId];
   const what = ['request', 'try', 'giveUp', 'endSession'][kind];
   return { [what]: incarnationOf(session) };
 }
@@ -101,7 +109,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   /** Splits an operation by lock, so that change feeds can present each lock as a separate object. */
   static parts(operation: unknown): [lock: string, operation: unknown][] {
     OPERATIONS.check(operation);
-    const [, , , locks] = operation as Operation;
+    const [, , , locks = []] = operation as Operation;
     return [locks].flat().map((lock) => [lock as string, describeOperation(operation)]);
   }
 
@@ -236,7 +244,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
    * that request may still reach the log.
    */
   protected override hasEffect(operation: Operation): boolean {
-    if (operation[0] === END_SESSION) return true;
+    if (operation[0] === END_SESSION || operation[0] === FORGET_RELEASED) return true;
     const [kind, session, number, lock, permits = 1] = operation;
     const queues = this.#queues;
     if (kind === TRY) {
@@ -250,6 +258,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
 
   protected apply(operation: Operation, { position }: ApplyContext): number | boolean {
     OPERATIONS.check(operation);
+    if (operation[0] === FORGET_RELEASED) return this.#queues.forgetReleased();
     if (operation[0] === END_SESSION) {
       const [, session, isDead, locks] = operation;
       this.#ended.end(session, isDead);
@@ -279,6 +288,22 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
   protected [GROWTH_OF](operation: Operation): number {
     OPERATIONS.check(operation);
     return operation[0] === REQUEST || operation[0] === TRY ? 0 : ALWAYS_ALLOWED;
+  }
+
+  /** @internal */
+  protected [SESSION_ENDS](): [SessionId, Operation][] {
+    const ends: [SessionId, Operation][] = [];
+    for (const session of this.#queues.sessions()) {
+      const locks = this.#queues.locksOf(session, Infinity);
+      for (let i = 0; i < locks.length; i += RELEASE_BATCH_MAX)
+        ends.push([session, [END_SESSION, session, true, locks.slice(i, i + RELEASE_BATCH_MAX)]]);
+    }
+    return ends;
+  }
+
+  /** @internal The view may not have played the operations of SESSION_ENDS yet, which release locks. */
+  protected [FORGET_NAMES](): Operation {
+    return [FORGET_RELEASED];
   }
 
   protected freeze(): FrozenState {

@@ -39,17 +39,17 @@ function totalClass(version: number) {
 test('later steps and the program open an object with other options', async () => {
   const tango = await logs.open();
   const codec = { encode: (plan: string) => Buffer.from(plan), decode: String };
-  await tango.upgrade([
-    addAdmin,
-    // This step uses the connection of its closure, and does not await its first change.
-    async () => {
-      const plain = await tango.map('users', { indexes });
-      const [[name, plan]] = plain.find('plan', 'pro');
-      const deleted = plain.delete(name);
-      await (await tango.map('users', { codec })).set(name, plan as string);
-      assert.is(await deleted, true);
-    },
-  ]);
+  await tango.upgrade({
+    step1: addAdmin,
+    step2: // This step uses the connection of its closure, step3: and does not await its first change.
+      async () => {
+        const plain = await tango.map('users', { indexes });
+        const [[name, plan]] = plain.find('plan', 'pro');
+        const deleted = plain.delete(name);
+        await (await tango.map('users', { codec })).set(name, plan as string);
+        assert.is(await deleted, true);
+      },
+  });
   const users = await tango.map('users', { indexes, codec, durability: 'later' });
   assert.equal(users.find('plan', 'pro'), [['admin', 'pro']]);
   assert.is(
@@ -61,7 +61,7 @@ test('later steps and the program open an object with other options', async () =
 
 test('the program opens an object with a newer class, also during a checkpoint', async () => {
   const tango = await logs.open();
-  await tango.upgrade([async () => (await tango.object(totalClass(1), 'total')).add(5)]);
+  await tango.upgrade({ step1: async () => (await tango.object(totalClass(1), 'total')).add(5) });
   const Newer = totalClass(2);
   const [, total] = await Promise.all([tango.checkpoint(), tango.object(Newer, 'total')]);
   await total.add(1);
@@ -72,7 +72,9 @@ test('the program opens an object with a newer class, also during a checkpoint',
 test("a step's instance works until it is replaced, and then rejects every call", async () => {
   const tango = await logs.open();
   const opened: TangoMap[] = [];
-  await tango.upgrade([async () => opened.push(await tango.map('a'), await tango.map('b'))]);
+  await tango.upgrade({
+    step1: async () => opened.push(await tango.map('a'), await tango.map('b')),
+  });
   const [a, b] = opened;
   assert.is(await tango.map('a'), a);
   assert.is(await codeOf(() => tango.map('a', { indexes })), INVALID);
@@ -87,7 +89,7 @@ test("a step's instance works until it is replaced, and then rejects every call"
 test('a step shares a map that the program has opened with a later index', async () => {
   const tango = await logs.open();
   const users = await tango.map('users', { indexes, durability: 'later' });
-  await tango.upgrade([addAdmin]);
+  await tango.upgrade({ step1: addAdmin });
   assert.is(users.find('plan', 'pro').length, 1);
   const codec = { encode: () => Buffer.of(), decode: String };
   for (const options of [
@@ -96,7 +98,7 @@ test('a step shares a map that the program has opened with a later index', async
     { indexes: { plan: String } },
   ]) {
     const step = () => tango.map('users', options as never);
-    assert.is(await codeOf(() => tango.upgrade([addAdmin, step])), INVALID);
+    assert.is(await codeOf(() => tango.upgrade({ step1: addAdmin, step2: step })), INVALID);
   }
 });
 
@@ -121,10 +123,10 @@ test('no call accepts the name of a hidden object', async () => {
       for (const call of await calls(name)) assert.is(await codeOf(call), INVALID, String(call));
   };
   await checkAll();
-  await tango.upgrade([checkAll]);
+  await tango.upgrade({ step1: checkAll });
   const hold = await (await tango.lock('payroll')).acquire();
   await checkAll();
-  await tango.upgrade([() => assert.unreachable('the step ran again')]);
+  await tango.upgrade({ step1: () => assert.unreachable('the step ran again') });
   assert.ok(hold.isHeld);
 });
 
@@ -136,7 +138,7 @@ test('the objects that an earlier version created under such names can be reache
     await tango.hiddenObject(TangoMap, name);
     assert.is(await tango.drop(name), true);
   }
-  await tango.upgrade([addAdmin]);
+  await tango.upgrade({ step1: addAdmin });
 });
 
 test.run();

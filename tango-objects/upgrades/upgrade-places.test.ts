@@ -1,4 +1,5 @@
 /** Kills a runner in the middle of a step that renames an object, in every storage location. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withEtcd } from '../../runtime/cluster/testing/etcd-cluster.ts';
@@ -9,6 +10,7 @@ import type { Tango, UpgradeStep } from '../tango.ts';
 import { atLocation, LOCATIONS, LogLocations } from '../testing/contract/places.ts';
 import { Peer } from '../testing/processes/peer.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
+import { numbered } from '../testing/support/numbered-steps.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
 
 const WAIT_MS_MAX = 60_000;
@@ -41,15 +43,15 @@ function startRunner(peer: Peer): Promise<void> {
           await tango.rename('old', 'new');
           await new Promise(() => resolve());
         };
-        tango.upgrade([first, second]).catch(reject);
+        tango.upgrade({ step1: first, step2: second }).catch(reject);
       }),
   );
 }
 
 async function expectUpgraded(tango: Tango): Promise<void> {
-  await within(WAIT_MS_MAX, 'the upgrade', tango.upgrade(STEPS));
+  await within(WAIT_MS_MAX, 'the upgrade', tango.upgrade(numbered(STEPS)));
   assert.equal([...(await tango.list('new'))], ['first', 'second']);
-  assert.is(await codeOf(() => tango.upgrade(STEPS.slice(1))), 'ERR_OLD_VERSION');
+  assert.is(await codeOf(() => tango.upgrade(numbered(STEPS.slice(1)))), 'ERR_OLD_VERSION');
 }
 
 for (const place of LOCATIONS) {
@@ -88,7 +90,10 @@ withEtcd(inLongRun(all))(
     await peer.open({ directory, durability: 'later' });
     const killed = peer.run(async ({ tango }) => {
       const list = await tango.list('old');
-      await tango.upgrade([() => tango.rename('old', 'new'), () => list.push('first', 'second')]);
+      await tango.upgrade({
+        step1: () => tango.rename('old', 'new'),
+        step2: () => list.push('first', 'second'),
+      });
       process.kill(process.pid, 'SIGKILL');
     });
     assert.is(await killed.catch(({ code }) => code), 'EXITED');

@@ -1,4 +1,5 @@
 /** Tests `tango.upgrade()` in memory. upgrade-places.test.ts covers the other locations, and kills. */
+
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
@@ -7,6 +8,7 @@ import { until, within } from '../../shared-memory/testing/within.ts';
 import { TangoLock } from '../lock/tango-lock.ts';
 import type { UpgradeStep } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
+import { numbered } from '../testing/support/numbered-steps.ts';
 import { OpenedLogs, viewsOf } from '../testing/support/opened-logs.ts';
 
 const test = withCaseFilter(suite('upgrade'));
@@ -24,12 +26,12 @@ test('concurrent callers run each step once, in order, and all wait for the last
   const tango = await logs.open();
   const clients = [tango, tango, await logs.attach(tango), await logs.attach(tango)];
   const seen = clients.map(async (client) => {
-    await client.upgrade([1, 2, 3].map(pushing));
+    await client.upgrade(numbered([1, 2, 3].map(pushing)));
     return [...(await client.list('runs'))];
   });
   for (const runs of await Promise.all(seen)) assert.equal(runs, [1, 2, 3]);
   await tango.forget(await tango.checkpoint());
-  await (await logs.attach(tango)).upgrade([1, 2, 3, 4].map(pushing));
+  await (await logs.attach(tango)).upgrade(numbered([1, 2, 3, 4].map(pushing)));
   assert.equal([...(await tango.list('runs'))], [1, 2, 3, 4]);
 });
 
@@ -37,9 +39,9 @@ test('writes nothing if no step is left', async () => {
   const tango = await logs.open();
   const other = await logs.attach(tango);
   for (const steps of [[], [nothing]]) {
-    if (steps.length > 0) await tango.upgrade(steps);
+    if (steps.length > 0) await tango.upgrade(numbered(steps));
     const tail = await tango.sync();
-    await other.upgrade(steps);
+    await other.upgrade(numbered(steps));
     assert.is(await tango.sync(), tail);
   }
 });
@@ -47,9 +49,13 @@ test('writes nothing if no step is left', async () => {
 test('a step that throws runs again, and earlier steps do not', async () => {
   const tango = await logs.open();
   const error = new Error('the step failed');
-  const failed = tango.upgrade([pushing(1), () => Promise.reject(error), pushing(3)]);
+  const failed = tango.upgrade({
+    step1: pushing(1),
+    step2: () => Promise.reject(error),
+    step3: pushing(3),
+  });
   assert.is(await failed.catch((thrown) => thrown), error);
-  await tango.upgrade([1, 2, 3].map(pushing));
+  await tango.upgrade(numbered([1, 2, 3].map(pushing)));
   assert.equal([...(await tango.list('runs'))], [1, 2, 3]);
 });
 
@@ -58,17 +64,17 @@ test('a step that is interrupted by close() runs again in a waiting caller', asy
   const other = await logs.attach(tango);
   let waiting: Promise<void> | undefined;
   const closing: UpgradeStep = (own) => {
-    waiting = tango.upgrade([pushing(1)]);
+    waiting = tango.upgrade({ step1: pushing(1) });
     return own.close();
   };
-  assert.is(await codeOf(() => other.upgrade([closing])), 'ERR_CLOSED');
+  assert.is(await codeOf(() => other.upgrade({ step1: closing })), 'ERR_CLOSED');
   await within(10_000, 'the waiting caller', Promise.resolve(waiting));
   assert.equal([...(await tango.list('runs'))], [1]);
 });
 
 test('rejects an aborted or invalid signal before it writes anything', async () => {
   const tango = await logs.open();
-  const codeWith = (options: object) => codeOf(() => tango.upgrade([pushing(1)], options));
+  const codeWith = (options: object) => codeOf(() => tango.upgrade({ step1: pushing(1) }, options));
   assert.is(await codeWith({ signal: AbortSignal.abort() }), 'ERR_ABORTED');
   for (const options of [{ signal: 5 }, { singal: undefined }])
     assert.is(await codeWith(options), 'ERR_INVALID_ARGUMENT');
@@ -86,11 +92,11 @@ test('an abort reaches the running step, which does not count, however it ends',
       end(signal);
     };
     const { code, cause, outcome } = await tango
-      .upgrade([pushing(1), aborting, pushing(3)], { signal: stop.signal })
+      .upgrade({ step1: pushing(1), step2: aborting, step3: pushing(3) }, { signal: stop.signal })
       .catch((error) => error);
     assert.equal([code, cause, outcome, hasSeenAbort], ['ERR_ABORTED', 'enough', 'unknown', true]);
   }
-  await tango.upgrade([1, 2, 3].map(pushing));
+  await tango.upgrade(numbered([1, 2, 3].map(pushing)));
   assert.equal([...(await tango.list('runs'))], [1, 2, 3]);
 });
 
@@ -99,23 +105,23 @@ test('an abort ends the wait for another caller, and leaves the lock free', asyn
   const [other, stop] = [await logs.attach(tango), new AbortController()];
   const lock = await tango.hiddenObject(TangoLock, UPGRADES_NAME);
   const abortingOther: UpgradeStep = async () => {
-    const waiting = codeOf(other.upgrade([pushing(1)], { signal: stop.signal }));
+    const waiting = codeOf(other.upgrade({ step1: pushing(1) }, { signal: stop.signal }));
     await until('the other caller waits', () => lock.waiting > 0);
     stop.abort();
     assert.is(await within(10_000, 'the abort', waiting), 'ERR_ABORTED');
   };
-  await tango.upgrade([abortingOther]);
-  await within(10_000, 'the next upgrade', other.upgrade([1, 2].map(pushing)));
+  await tango.upgrade({ step1: abortingOther });
+  await within(10_000, 'the next upgrade', other.upgrade(numbered([1, 2].map(pushing))));
   assert.equal([...(await tango.list('runs'))], [2]);
 });
 
 test('rejects a program that knows fewer steps than have begun', async () => {
   const tango = await logs.open();
-  await tango.upgrade([nothing]);
-  assert.is(await codeOf(() => tango.upgrade([])), 'ERR_OLD_VERSION');
-  await tango.upgrade([nothing, () => Promise.reject(new Error())]).catch(() => {});
-  assert.is(await codeOf(() => tango.upgrade([nothing])), 'ERR_OLD_VERSION');
-  await tango.upgrade([nothing, nothing]);
+  await tango.upgrade({ step1: nothing });
+  assert.is(await codeOf(() => tango.upgrade({})), 'ERR_OLD_VERSION');
+  await tango.upgrade({ step1: nothing, step2: () => Promise.reject(new Error()) }).catch(() => {});
+  assert.is(await codeOf(() => tango.upgrade({ step1: nothing })), 'ERR_OLD_VERSION');
+  await tango.upgrade({ step1: nothing, step2: nothing });
 });
 
 test('a runner whose session has expired cannot complete its step', async () => {
@@ -130,8 +136,8 @@ test('a runner whose session has expired cannot complete its step', async () => 
     // The step swallows the error that reports the expiry, so later changes are accepted again.
     await counter.add(1).catch(() => {});
   };
-  assert.is(await codeOf(() => tango.upgrade([stalling])), 'ERR_SESSION_EXPIRED');
-  await tango.upgrade([pushing(1)]);
+  assert.is(await codeOf(() => tango.upgrade({ step1: stalling })), 'ERR_SESSION_EXPIRED');
+  await tango.upgrade({ step1: pushing(1) });
   assert.equal([...(await tango.list('runs'))], [1]);
 });
 
@@ -139,21 +145,21 @@ test('rejects invalid steps, and calls from a step or a transaction', async () =
   const tango = await logs.open();
   const tail = await tango.sync();
   for (const steps of [undefined, nothing, [nothing, 1], new Array(1)]) {
-    assert.is(await codeOf(() => tango.upgrade(steps as [])), 'ERR_INVALID_ARGUMENT');
+    assert.is(await codeOf(() => tango.upgrade(steps as never)), 'ERR_INVALID_ARGUMENT');
   }
-  assert.is(await codeOf(() => tango.transact(() => void tango.upgrade([]))), 'ERR_UNSUPPORTED');
+  assert.is(await codeOf(() => tango.transact(() => void tango.upgrade({}))), 'ERR_UNSUPPORTED');
   assert.is(await tango.sync(), tail);
   const nested: UpgradeStep = async (own) => {
     await own.sync();
-    await own.upgrade([nothing]);
+    await own.upgrade({ step1: nothing });
   };
-  const outcome = codeOf(() => tango.upgrade([nested]));
+  const outcome = codeOf(() => tango.upgrade({ step1: nested }));
   assert.is(await within(10_000, 'the nested call', outcome), 'ERR_UNSUPPORTED');
 });
 
 test('lists, feeds and metrics do not show the progress or the lock', async () => {
   const tango = await logs.open();
-  await tango.upgrade([pushing(1)]);
+  await tango.upgrade({ step1: pushing(1) });
   assert.equal(
     Array.from(await tango.objects(), ({ object }) => object),
     ['runs'],

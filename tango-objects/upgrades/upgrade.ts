@@ -1,21 +1,25 @@
 /**
- * Implements `tango.upgrade()` (protocol.md#upgrades). A hidden register counts the steps, and a hidden lock
+ * Implements `tango.upgrade()` (protocol.md#upgrades). A hidden register lists the steps, and a hidden lock
  * admits one runner at a time. Both have the name UPGRADES_NAME.
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { isModuleNamespaceObject } from 'node:util/types';
 import {
   abortedError,
   checkFunction,
   checkKeys,
   checkSignal,
   invalid,
+  isPlain,
+  show,
 } from '../../common/arguments.ts';
 import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
 import { unlessAborted, whenAborted } from '../../runtime/log/abort.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import type { Directory } from '../../runtime/objects/hosting/directory.ts';
+import { isFull } from '../../runtime/objects/records/change-errors.ts';
 import type { Tango } from '../../runtime/tango.ts';
 import type { LockHold } from '../lock/lock-hold.ts';
 import { TangoLock } from '../lock/tango-lock.ts';
@@ -34,9 +38,11 @@ export interface UpgradeOptions {
 export interface UpgradeProgress {
   readonly begun: number;
   readonly completed: number;
+  /** The names of the steps that have begun. Absent before format 5. */
+  readonly names?: readonly string[];
 }
 
-export const PROGRESS_FIELDS = ['begun', 'completed'] as const;
+export const PROGRESS_FIELDS = ['begun', 'completed', 'names'] as const;
 
 type Step<T> = (tango: T, context: { readonly signal: AbortSignal }) => unknown;
 
@@ -52,20 +58,21 @@ interface RunningStep {
 export async function upgrade<T extends Tango>(
   tango: T,
   directory: Directory,
-  given: readonly Step<T>[],
+  given: Readonly<Record<string, Step<T>>>,
   options: UpgradeOptions,
 ): Promise<void> {
-  const steps = checkSteps(given);
+  const [names, steps] = checkSteps(given);
   checkKeys('upgrade', options, ['signal']);
   const signal = checkSignal(options.signal);
   if (isInStep(tango)) {
-    const text = 'upgrade() cannot be called from one of its steps; put all steps in one array';
+    const text = 'upgrade() cannot be called from one of its steps; put all steps in one object';
     throw new TangoError('ERR_UNSUPPORTED', text);
   }
   await unlessAborted(tango.sync(), signal);
   if (steps.length === 0 && directory.find(UPGRADES_NAME) === undefined) return;
   const register = await tango.hiddenObject(TangoRegister, UPGRADES_NAME);
-  if (completedSteps(register, steps.length) === steps.length) return;
+  if (progressOf(register).names === undefined) await adoptNames(tango, register, names);
+  if (completedSteps(register, names) === steps.length) return;
   const hold = await (await tango.hiddenObject(TangoLock, UPGRADES_NAME)).acquire({ signal });
   // AbortSignal.any() would reject the signals of a test framework.
   const caller = new AbortController();
@@ -74,17 +81,18 @@ export async function upgrade<T extends Tango>(
   let hasBegun = false;
   try {
     // Read the count again AFTER acquiring the lock: an earlier holder may have run the steps.
-    for (let index = completedSteps(register, steps.length); index < steps.length; index++) {
+    for (let index = completedSteps(register, names); index < steps.length; index++) {
       checkSignal(signal);
       const begun = index + 1;
-      await record(tango, register, hold, { begun, completed: index });
+      const progress = { begun, completed: index, names: names.slice(0, begun) };
+      await record(tango, register, hold, progress);
       hasBegun = true;
       checkSignal(signal);
       // A step that was aborted may have returned early, so it does not count.
       await runStep(tango, steps[index], stepSignal).finally(() => checkSignal(signal));
       // The step's changes, even if it did not await them, must be in the log BEFORE its completion.
       await tango.settled();
-      await record(tango, register, hold, { begun, completed: begun });
+      await record(tango, register, hold, { ...progress, completed: begun });
     }
   } catch (error) {
     // The caller must get the very error that a step has thrown, so it is changed in place. Another call
@@ -115,22 +123,67 @@ export function progressOf(register: TangoRegister): UpgradeProgress {
   return progress as UpgradeProgress;
 }
 
-/** Validates the steps, and returns a copy so that the caller cannot change them while they run. */
-function checkSteps<S>(steps: readonly S[]): S[] {
-  if (!Array.isArray(steps)) throw invalid('steps', steps, 'an array of functions');
-  const copy = Array.from<S>(steps);
-  for (const [index, step] of copy.entries()) checkFunction(`steps[${index}]`, step);
-  return copy;
+/** Validates the steps, and returns copies so that the caller cannot change them while they run. */
+function checkSteps<S>(steps: Readonly<Record<string, S>>): [names: string[], steps: S[]] {
+  if (Array.isArray(steps)) {
+    const names = steps.map((step, i) => (step?.name ? step.name : `step${i + 1}: …`));
+    const form = `upgrade({ ${names.join(', ')} })`.replace('{  }', '{}');
+    const text = `upgrade steps must have names, so an array is not accepted; write ${form}`;
+    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}, with the steps in the same order`);
+  }
+  // A module lists its exports alphabetically.
+  if (!isPlain(steps) || isModuleNamespaceObject(steps))
+    throw invalid(
+      'steps',
+      steps,
+      'an object literal of functions, such as { addCurrency, splitNames }',
+    );
+  const names = Object.keys(steps);
+  for (const name of names) {
+    checkFunction(`steps.${name}`, steps[name]);
+    if (/^(0|[1-9]\d*)$/.test(name))
+      throw invalid(
+        'the name of a step',
+        name,
+        'more than a number, because objects reorder such keys',
+      );
+  }
+  return [names, Object.values(steps)];
 }
 
-/** Returns the number of completed steps. Throws if a step beyond the `known` steps has begun. */
-function completedSteps(register: TangoRegister, known: number): number {
-  const { begun, completed } = progressOf(register);
-  if (begun <= known) return completed;
+/** Returns the number of completed steps. Throws unless `known` starts with the steps that have begun. */
+function completedSteps(register: TangoRegister, known: readonly string[]): number {
+  const { begun, completed, names = [] } = progressOf(register);
+  const index = names.findIndex((name, i) => name !== (known[i] ?? name));
+  if (index >= 0) {
+    const text = 'the upgrade steps contradict those that the log has run';
+    const values = `step=${index + 1}, name=${show(known[index])}, recorded=${show(names[index])}`;
+    const remedy = `start with ${names.join(', ')}, and add new steps at the end`;
+    throw new TangoError('ERR_INVALID_ARGUMENT', `${text}: ${values}; ${remedy}`);
+  }
+  if (begun <= known.length) return completed;
   const text = 'a later version of the program has upgraded the data';
-  const counts = `steps=${known}, begun=${begun}, completed=${completed}`;
+  const counts = `steps=${known.length}, begun=${begun}, completed=${completed}`;
   const remedy = 'run a version that has all the steps, or restore a backup';
   throw new TangoError('ERR_OLD_VERSION', `${text}: ${counts}; ${remedy}`);
+}
+
+/** Gives names to the steps that an earlier format has only counted. A later call repeats a failed write. */
+async function adoptNames(
+  tango: Tango,
+  register: TangoRegister,
+  known: readonly string[],
+): Promise<void> {
+  const adopt = (): void => {
+    const progress = progressOf(register);
+    const { begun, names } = progress;
+    if (names === undefined && begun > 0 && begun <= known.length)
+      register.setSync({ ...progress, names: known.slice(0, begun) });
+  };
+  if (progressOf(register).begun === 0) return;
+  await tango.transact(adopt, { durability: 'commit' }).catch((error: unknown) => {
+    if (!isFull(error) && (error as TangoError).code !== 'ERR_READ_ONLY') throw error;
+  });
 }
 
 /**

@@ -89,7 +89,8 @@ async function openMap(tango: Tango, all: readonly NamedObject[], name: string):
     const text = `the object is not a map: name=${show(name)}, class=${object.type}`;
     throw new TangoError('ERR_TYPE_MISMATCH', `${text}; export the store without --map`);
   }
-  return (await tango.object(type, name)) as Entries;
+  // This opens a map that has a codec too, and its values are then the encoded bytes.
+  return (await tango.hiddenObject(type, name)) as Entries;
 }
 
 /** Makes one object of each entry. `import --exported` reverses this (record-fields.ts). */

@@ -7,6 +7,7 @@ import type { ReportProgress } from '../../../common/text/progress.ts';
 // This is the bundle, which loads several times faster than the modules in it.
 import { open, Tango } from '../../../index.ts';
 import { checkUnreservedName } from '../../../runtime/objects/base/object-type.ts';
+import { AS_TOOL } from '../../../runtime/options/open-options.ts';
 import { hasStore } from '../../../runtime/store/locks/store-directory.ts';
 import { createStore } from '../create-store.ts';
 import type { Fill } from './add-map.ts';
@@ -72,6 +73,7 @@ export async function importRecords(
   return createStore(directory, input.file, async (folder) => {
     // Automatic checkpoints move the records out of the heap, whose size would otherwise limit the import.
     await using tango = await open({
+      ...AS_TOOL,
       directory: folder,
       logBytes,
       historyBytes: 0,

@@ -152,10 +152,28 @@ const FORMAT_4 = `
 record kinds: 1 2 3 4 5 6 7
 `;
 
+const FORMAT_5 = `
+jobs operation 37: 9
+jobs operation 38: 5
+jobs operation 39: 8
+jobs operation 40: 6
+jobs operation 41: 2
+jobs operation 42: 2
+locks operation 4: 1
+upgrades state fields: begun completed names
+directory options fields: options
+directory codec fields: codec
+directory forget fields: forget
+directory stored options fields: historyBytes compaction
+directory entry fields: id type since refers codec
+directory state fields: entries dropped forgotten drops streams free formerNames options
+`;
+
 /** The rows of each format, starting with format 1. */
 export const FORMAT_CODES: readonly (readonly string[])[] = [
   FORMAT_1,
   FORMAT_2,
   FORMAT_3,
   FORMAT_4,
+  FORMAT_5,
 ].map((rows) => rows.trim().split('\n'));

@@ -68,7 +68,7 @@ async function sinceFormat2(tango: Tango, key: string): Promise<void> {
   await addScheduledJobs(tango, key);
   await (await tango.counter('to rename')).add(1);
   await tango.rename('to rename', `renamed in the ${key}`);
-  await tango.upgrade(key === 'second' ? [() => {}] : [() => {}, () => {}]);
+  await tango.upgrade({ second: () => {}, ...(key === 'third' && { third: () => {} }) });
   await (await tango.object(VersionedRegister, `versioned in the ${key}`)).set(key);
 }
 
@@ -142,6 +142,28 @@ async function sinceFormat4(tango: Tango, key: string): Promise<void> {
   await client.close();
 }
 
+/** Uses the features added in format 5. Like sinceFormat2(), it runs before and after the checkpoint. */
+async function sinceFormat5(tango: Tango, key: string): Promise<void> {
+  const codec = {
+    encode: (text: string) => Buffer.from(text),
+    decode: (bytes: Uint8Array) => Buffer.from(bytes).toString(),
+  };
+  await (await tango.map<string, string>(`coded in the ${key}`, { codec })).set(key, key);
+  const jobs = await tango.jobs(`failed in the ${key}`);
+  await jobs.add(key, { key: 'deleted', retries: 0 });
+  await jobs.add(key, { key: 'expired', retries: 0, keepMs: 1 });
+  await jobs.add(key, { key: 'late error' });
+  const stop = new AbortController();
+  const work = jobs.work(async (job) => {
+    if (job.key === 'late error') await job.finish();
+    throw new Error('on purpose');
+  }, stop);
+  await tango.until(() => jobs.get('late error')?.state === 'failed' && !jobs.get('expired'));
+  stop.abort();
+  await work;
+  await jobs.deleteFailed({ limit: 1 });
+}
+
 async function first(tango: Tango): Promise<void> {
   const map = await tango.map<number, unknown>('map');
   const list = await tango.list('list');
@@ -165,6 +187,8 @@ async function first(tango: Tango): Promise<void> {
   await ledgers.append(ledger, Buffer.from('entry'));
   await (await tango.map('dropped')).set('a', 1);
   await tango.drop('dropped');
+  await (await (await tango.lock('released')).acquire()).release();
+  await tango.vacuum();
 }
 
 async function second(tango: Tango): Promise<void> {
@@ -179,6 +203,7 @@ async function second(tango: Tango): Promise<void> {
   await sinceFormat2(tango, 'second');
   await sinceFormat3(tango, 'second');
   await sinceFormat4(tango, 'second');
+  await sinceFormat5(tango, 'second');
   const crashing = await tango.jobs('crashing');
   await crashing.add('interrupted', { retries: 0 });
   await new Promise((started) => crashing.work(() => new Promise(() => started(true))));
@@ -193,6 +218,7 @@ async function third(tango: Tango): Promise<void> {
   await sinceFormat2(tango, 'third');
   await sinceFormat3(tango, 'third');
   await sinceFormat4(tango, 'third');
+  await sinceFormat5(tango, 'third');
   const crashing = await tango.jobs('crashing');
   await tango.until(() => crashing.stats().failed || undefined);
   // This value is larger than an entry.
@@ -204,7 +230,7 @@ const RUNS = [first, second, third];
 async function runProcess(directory: string, number: number): Promise<void> {
   // Store the larger maps as tables, and the other objects in slices.
   process.env.TANGOLOG_TEST_TABLE_BYTES = '1000';
-  const tango = await open({ ...SIZES, directory });
+  const tango = await open({ ...SIZES, directory, historyBytes: 2 ** 16 * (number + 1) });
   await RUNS[number](tango);
   if (number === 0) await tango.close();
   else process.kill(process.pid, 'SIGKILL');

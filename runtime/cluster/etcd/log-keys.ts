@@ -4,7 +4,7 @@ import type { Position } from '../../log/log-entry.ts';
 import type { ClusterShape } from '../cluster-log.ts';
 
 /** The version of the keys and their values, as described in runtime/cluster/README.md. */
-export const FORMAT = 4;
+export const FORMAT = 5;
 
 /** Where the log in etcd begins. Each trim advances the base. */
 export interface Base {

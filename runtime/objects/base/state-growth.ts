@@ -40,6 +40,8 @@ export const DUE_OPERATIONS = Symbol();
 /** @internal */
 export const SESSION_ENDS = Symbol();
 /** @internal */
+export const FORGET_NAMES = Symbol();
+/** @internal */
 export const HAS_ENTRY_KEYS = Symbol();
 
 /**
@@ -59,6 +61,7 @@ export interface SizeHooks {
   [NEXT_DEADLINE]?(): number;
   [DUE_OPERATIONS]?(now: number, count: number): [key: unknown, operation: unknown][];
   [SESSION_ENDS]?(): [session: number, operation: unknown][];
+  [FORGET_NAMES]?(): unknown;
   [HAS_ENTRY_KEYS]?(): boolean;
 }
 

@@ -67,3 +67,15 @@ export function* endDeadSessions(
     }
   }
 }
+
+/** Deletes the names that objects retain although they are unused, such as those of released locks. */
+export function* forgetUnusedNames(client: LogClient, playback: Playback): Procedure<void> {
+  for (const [object, player] of [...playback.players]) {
+    const operation = player.forgetNames?.();
+    if (operation === undefined) continue;
+    yield* new RecordAppender(client).record(
+      updateOf(object, [], operation, () => 1),
+      [streamOf(object)],
+    );
+  }
+}

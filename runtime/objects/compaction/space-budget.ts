@@ -10,9 +10,17 @@
  *
  * Changes also wait if they would use reservedBytes().
  */
+
 import { TangoError } from '../../../common/tango-error.ts';
-import { describeSizes, failedDiskError, type LogClient, type Position } from '../records/log.ts';
+import {
+  describeSizes,
+  FORGET_HINT,
+  failedDiskError,
+  type LogClient,
+  type Position,
+} from '../records/log.ts';
 import type { LogGarbage } from './log-garbage.ts';
+import type { Retention } from './retention.ts';
 
 /** The share of the capacity that data may use. The log must fit two checkpoints and the changes between. */
 export const DATA_SHARE = 0.45;
@@ -39,20 +47,27 @@ export function dataBytesMax({ space, fileSpace }: LogClient): number {
 export class SpaceBudget {
   /** The space that a waiting change needs. History gives way to it. */
   waitingBytes = 0;
+  /** See HistoryTrimmer.stoppedAt. */
+  appendedAt: Position = -1;
   readonly #client: LogClient;
   readonly #garbage: LogGarbage;
-  readonly #isCompacted: boolean;
+  readonly #retention: Pick<Retention, 'isCompacted'>;
 
-  constructor(client: LogClient, garbage: LogGarbage, isCompacted: boolean) {
+  constructor(client: LogClient, garbage: LogGarbage, retention: Pick<Retention, 'isCompacted'>) {
     this.#client = client;
     this.#garbage = garbage;
-    this.#isCompacted = isCompacted;
+    this.#retention = retention;
   }
 
   /** Whether retaining the log from `position` on would leave too little space or too few positions. */
   readonly isTooLong = (position: Position): boolean => {
     return this.lacksPositions(position) || this.#client.space.used(position) > this.usedMax();
   };
+
+  /** Whether an entry from `log.append` has stopped the last trim, so that no checkpoint can free space. */
+  get isHeldByAppend(): boolean {
+    return this.appendedAt >= this.#client.memory.sequencer.trimMark();
+  }
 
   lacksPositions(from: Position): boolean {
     const { space, memory } = this.#client;
@@ -82,15 +97,28 @@ export class SpaceBudget {
     const used = space.used();
     const max = Math.min(space.limit, used + space.free() - this.reservedBytes());
     const sizes = describeSizes(bytes, used, max);
+    const manual = this.#manualRemedy();
     if (this.isDiskTheCause(bytes)) {
       const text = `the disk is too full for the change and the next checkpoint: ${sizes}`;
-      return new TangoError('ERR_DISK_FULL', `${text}; delete something, or free disk space`);
+      return new TangoError(
+        'ERR_DISK_FULL',
+        `${text}; ${manual ?? 'delete something'}, or free disk space`,
+      );
     }
-    const remedy = this.#isCompacted
-      ? 'end any long-running transaction or backup'
-      : 'call checkpoint() and forget()';
+    const remedy = manual ?? 'end any long-running transaction or backup';
     const text = `the log has reached its limit, ${space.describeLimit()}, and cannot be trimmed: ${sizes}`;
     return new TangoError('ERR_LOG_FULL', `${text}; ${remedy}, or ${space.adviceOnLimit()}`);
+  }
+
+  /** Returns the remedy if only the application can trim the log. */
+  #manualRemedy(): string | undefined {
+    if (this.#retention.isCompacted) {
+      const cause = `automatic trims stop at an entry from log.append, at position=${this.appendedAt}`;
+      return this.isHeldByAppend ? `${cause}; ${FORGET_HINT}` : undefined;
+    }
+    const isStored = this.#client.memory.sizes.compaction === undefined;
+    const stored = 'the log has recorded compaction: false; open it with compaction: true, ';
+    return `${isStored ? stored : ''}call checkpoint() and forget()`;
   }
 
   /**
@@ -100,7 +128,7 @@ export class SpaceBudget {
   reservedBytes(): number {
     const { space, fileSpace } = this.#client;
     const cost = this.publishCheckpointBytes();
-    const canSpare = fileSpace.isOn && this.#isCompacted;
+    const canSpare = fileSpace.isOn && this.#retention.isCompacted;
     const spare = canSpare ? space.total() - space.reserveBytes - CHECKPOINTS_MIN * cost : 0;
     return cost + Math.max(0, Math.min(cost, spare)) + space.reserveBytes;
   }
@@ -108,7 +136,7 @@ export class SpaceBudget {
   /** Estimates the size of the next checkpoint for all threads, and returns it. */
   publishCheckpointBytes(): number {
     const { fileSpace, memory } = this.#client;
-    const isOn = this.#isCompacted;
+    const isOn = this.#retention.isCompacted;
     if (!fileSpace.isOn) return isOn ? this.#garbage.costMax() : 0;
     const known = isOn ? Infinity : Math.max(this.#garbage.cost(), memory.usage.data().bytes);
     const bytes = Math.min(this.#garbage.costMax(), known + Math.max(known, UNMEASURED_BYTES));

@@ -3,6 +3,7 @@
 import { inRootContext } from '../../../shared-memory/real-time.ts';
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import { detachedObject } from '../base/detached-binding.ts';
+import type { StoredOptions } from '../base/directory-operations.ts';
 import { RecordedHistory } from '../base/object-state.ts';
 import {
   checkNotHidden,
@@ -17,6 +18,7 @@ import {
 import { lowestReference, type Player } from '../base/player.ts';
 import type { TablePin } from '../base/table-bytes.ts';
 import { replacedBy } from '../checkpoints/replaced-range.ts';
+import { checkHasCodec } from '../hosting/codecs.ts';
 import { Directory, type DirectoryEntry, type NamedObject } from '../hosting/directory.ts';
 import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Playback } from '../playback/playback.ts';
@@ -125,9 +127,14 @@ export class Snapshot implements ObjectsAt {
   named(): NamedObject[] {
     // This read throws if the directory's view has failed.
     this.#directory.find('');
-    return this.#directory.list().map(({ name, type, refers }) => {
-      return { name, type, ...(refers && { refers }) };
+    return this.#directory.list().map(({ name, type, refers, codec }) => {
+      return { name, type, ...(refers && { refers }), ...(codec && { codec }) };
     });
+  }
+
+  /** @internal */
+  get storedOptions(): StoredOptions {
+    return this.#directory.options;
   }
 
   /**
@@ -166,6 +173,7 @@ export class Snapshot implements ObjectsAt {
       if (known.type === type && (options === undefined || sameOptions(known.options, options)))
         return (await known.view) as O;
     }
+    if (entry?.codec) checkHasCodec(type, name, options);
     const view = inRootContext(() =>
       this.replayed(type, name, options).then(({ object }) => object),
     );
@@ -212,9 +220,7 @@ export class Snapshot implements ObjectsAt {
  * own position.
  */
 function pinsClusterCopy(client: LogClient): boolean {
-  return (
-    client.memory.capabilities.hasOtherProcesses && client.memory.sizes.historyBytes !== undefined
-  );
+  return client.memory.capabilities.hasOtherProcesses && client.memory.usage.hasHistoryBytes();
 }
 
 /** Returns the lowest position that the objects at `position` depend on. Throws ERR_TRIMMED. */

@@ -7,11 +7,22 @@
  * The names of dropped objects are retained while the log still has their changes, so that change feeds can
  * report those changes. The stream of a dropped object is reused under a new object id, so late appends to
  * the old id affect no object.
+ *
+ * The directory also stores which objects have a codec, and the options that decide what is trimmed.
  */
 
 import { TangoError } from '../../../common/tango-error.ts';
 import { checkStoredFields } from '../../../common/unknown-format.ts';
-import { FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
+import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../base/checkpoint-index.ts';
+import {
+  type Creation,
+  DIRECTORY_FIELDS,
+  type Drop,
+  kindOf,
+  type Operation,
+  type Rename,
+  type StoredOptions,
+} from '../base/directory-operations.ts';
 import type { ObjectBinding } from '../base/object-binding.ts';
 import { checkNotHidden, HIDDEN_TYPES } from '../base/object-type.ts';
 import type { ApplyContext } from '../base/player.ts';
@@ -28,6 +39,7 @@ import { type Durability, type Position, Queue } from '../records/log.ts';
 import { SPECULATIVE_POSITION } from '../records/log-reference.ts';
 import { nextIdInStream, type ObjectId } from '../records/record.ts';
 import { updateWith } from '../records/record-writer.ts';
+import { type FormerName, FormerNames } from './former-names.ts';
 
 /** The approximate size of a new object's state. */
 const EMPTY_STATE_BYTES = 16;
@@ -39,39 +51,25 @@ export interface DirectoryEntry {
   readonly since: Position;
   /** Set if the object's views store log references. */
   readonly refers?: true;
+  /** Set once the object has been opened with a codec. It cannot be opened without one afterwards. */
+  readonly codec?: true;
 }
-
-interface Drop {
-  /** The name of the object to drop. */
-  readonly drop: string;
-  /** The trim mark at the time of the drop. Objects that were dropped below it are removed from `dropped`. */
-  readonly trimmed: Position;
-}
-
-interface Rename {
-  /** The current name of the object. */
-  readonly rename: string;
-  readonly to: string;
-  /** The trim mark at the time of the rename. Names that ended below it are forgotten. */
-  readonly trimmed: Position;
-}
-
-type Operation = NamedObject | Drop | Rename;
 
 /** The reason why a rename has no effect: its source is missing, or its target is taken. */
 type RenameRejection = 'missing' | 'taken';
 
-/** Receives the drops and renames that a view of the directory plays or restores. */
+/** Receives the changes that a view of the directory plays or restores. */
 export interface DirectoryListener {
   dropped(object: ObjectId, name: string): void;
   renamed(object: ObjectId, name: string): void;
+  gotCodec(object: ObjectId): void;
+  gotOptions(options: StoredOptions): void;
 }
 
-/** The name and type of an object. This is also the operation that creates the object. */
-export interface NamedObject {
-  readonly name: string;
-  readonly type: string;
-  readonly refers?: true;
+/** The name and type of an object. */
+export interface NamedObject extends Creation {
+  /** See DirectoryEntry. */
+  readonly codec?: true;
 }
 
 interface Dropped extends NamedObject {
@@ -84,19 +82,10 @@ interface State extends Pick<Directory, 'entries' | 'dropped' | 'forgotten' | 'd
   readonly free: readonly ObjectId[];
   /** Absent if there are none. */
   readonly formerNames?: readonly FormerName[];
+  readonly options?: StoredOptions;
 }
 
-const NO_NAMES: readonly FormerName[] = [];
 const TYPE = 'directory';
-/** The stored fields that this version knows. Any other field causes ERR_UNSUPPORTED. */
-export const DIRECTORY_FIELDS = {
-  create: ['name', 'type', 'refers'],
-  drop: ['drop', 'trimmed'],
-  rename: ['rename', 'to', 'trimmed'],
-  'former name': ['id', 'name', 'at', 'index'],
-  entry: ['id', 'type', 'since', 'refers'],
-  state: ['entries', 'dropped', 'forgotten', 'drops', 'streams', 'free', 'formerNames'],
-} as const;
 
 /** The public fields reflect what has been played so far. Only this class assigns them. */
 export class Directory extends ReplicatedObject<Operation> {
@@ -111,6 +100,7 @@ export class Directory extends ReplicatedObject<Operation> {
   formerNames = new FormerNames();
   /** The highest position of a drop or rename that was removed from `dropped` or `formerNames`, or -1. */
   forgotten: Position = -1;
+  options: StoredOptions = {};
   /** The total number of objects dropped. */
   drops = 0;
   /** The total number of streams allocated. */
@@ -144,6 +134,17 @@ export class Directory extends ReplicatedObject<Operation> {
   /** Looks up an object by id. Also finds a dropped object while the log still has its changes. */
   objectOf(object: ObjectId): NamedObject | undefined {
     return this.#objects.get(object) ?? this.dropped.get(object);
+  }
+
+  /** Whether no object has ever been created. */
+  get isNew(): boolean {
+    return this.#streams === 0;
+  }
+
+  /** Whether the state has the name of an object that was dropped or renamed below `position`. */
+  hasNamesBelow(position: Position): boolean {
+    const firstDrop = this.dropped.get(this.#dropOrder.first ?? DIRECTORY_ID)?.at ?? Infinity;
+    return Math.min(firstDrop, this.formerNames.firstEnd) < position;
   }
 
   /** Creates an object and resolves to its entry. If another thread was first, resolves to that entry. */
@@ -203,6 +204,9 @@ export class Directory extends ReplicatedObject<Operation> {
     checkStoredFields('operation', TYPE, operation, DIRECTORY_FIELDS[kindOf(operation)]);
     if ('drop' in operation) return this.#drop(operation, position);
     if ('rename' in operation) return this.#rename(operation, at);
+    if ('options' in operation) return this.#setOptions(operation.options, this.options);
+    if ('codec' in operation) return this.#setCodec(operation.codec);
+    if ('forget' in operation) return this.#forget(operation.forget);
     const { name, type, refers } = operation;
     const known = this.entries.get(name);
     if (known !== undefined) return known;
@@ -219,6 +223,7 @@ export class Directory extends ReplicatedObject<Operation> {
     if ('rename' in operation) return elementSize(operation);
     if ('drop' in operation)
       return this.entries.has(operation.drop) ? FREES_UNKNOWN : ALWAYS_ALLOWED;
+    if (!('name' in operation)) return ALWAYS_ALLOWED;
     const { name, ...fields } = operation;
     if (this.entries.has(name)) return 0;
     const entry = { id: FIRST_OBJECT_ID + this.#streams, since: TYPICAL_POSITION, ...fields };
@@ -228,9 +233,12 @@ export class Directory extends ReplicatedObject<Operation> {
   protected checkpoint(): State {
     const { entries, dropped, forgotten, drops } = this;
     const ids = { streams: this.#streams, free: [...this.#free] };
-    const state = { entries, dropped, forgotten, drops, ...ids };
-    const formerNames = this.formerNames.all();
-    return formerNames.length === 0 ? state : { ...state, formerNames };
+    const [formerNames, { options }] = [this.formerNames.all(), this];
+    return {
+      ...{ entries, dropped, forgotten, drops, ...ids },
+      ...(formerNames.length > 0 && { formerNames }),
+      ...(Object.keys(options).length > 0 && { options }),
+    };
   }
 
   protected restore(state: unknown): void {
@@ -243,6 +251,7 @@ export class Directory extends ReplicatedObject<Operation> {
     for (const former of formerNames) {
       checkStoredFields('state', TYPE, former, DIRECTORY_FIELDS['former name']);
     }
+    this.#setOptions((state as State).options ?? {}, {});
     this.entries = entries;
     this.formerNames = new FormerNames(formerNames);
     this.dropped = dropped;
@@ -255,11 +264,28 @@ export class Directory extends ReplicatedObject<Operation> {
     for (const id of free) this.#free.add(id);
     this.#objects.clear();
     for (const [name, entry] of entries) this.#objects.set(entry.id, { name, ...entry });
-    for (const [name, { id }] of before) {
-      const current = this.currentName(id);
+    for (const [name, { id, codec }] of before) {
+      const current = this.#objects.get(id);
       if (current === undefined) this.#listener?.dropped(id, name);
-      else if (current !== name) this.#listener?.renamed(id, current);
+      else if (current.name !== name) this.#listener?.renamed(id, current.name);
+      if (current?.codec && !codec) this.#listener?.gotCodec(id);
     }
+  }
+
+  #setOptions(options: StoredOptions, before: StoredOptions): void {
+    checkStoredFields('state', TYPE, options, DIRECTORY_FIELDS['stored options']);
+    const isLower = (options.historyBytes ?? Infinity) < (before.historyBytes ?? 0);
+    this.options = { ...before, ...options, ...(isLower && { historyBytes: before.historyBytes }) };
+    this.#listener?.gotOptions(this.options);
+  }
+
+  #setCodec(object: ObjectId): void {
+    const name = this.currentName(object);
+    if (name === undefined) return;
+    const entry = { ...this.entries.get(name)!, codec: true } as const;
+    this.entries.set(name, entry);
+    this.#objects.set(object, { name, ...entry });
+    this.#listener?.gotCodec(object);
   }
 
   #rename({ rename: from, to, trimmed }: Rename, at: ApplyContext): RenameRejection | undefined {
@@ -303,80 +329,5 @@ export class Directory extends ReplicatedObject<Operation> {
       this.dropped.delete(id);
       this.forgotten = Math.max(this.forgotten, at);
     }
-  }
-}
-
-/** Classifies a stored operation, which may be any value. */
-function kindOf(operation: unknown): 'create' | 'drop' | 'rename' {
-  if (typeof operation !== 'object' || operation === null) return 'create';
-  if ('drop' in operation) return 'drop';
-  return 'rename' in operation ? 'rename' : 'create';
-}
-
-interface FormerName {
-  readonly id: ObjectId;
-  readonly name: string;
-  /** The position of the rename that ended the name. */
-  readonly at: Position;
-  /** The index of that rename among the records of its entry. */
-  readonly index: number;
-}
-
-/**
- * The names that objects had before they were renamed. The directory retains a former name while the log may
- * have changes that were made under it, so that change feeds can report those changes (protocol.md#names).
- */
-class FormerNames {
-  readonly #inLogOrder = new Queue<FormerName>();
-  readonly #byObject = new Map<ObjectId, FormerName[]>();
-  readonly #byRecord = new Map<string, FormerName>();
-
-  constructor(names: Iterable<FormerName> = []) {
-    for (const name of names) this.add(name);
-  }
-
-  /** Returns the former names of all objects, oldest first. */
-  all(): FormerName[] {
-    return [...this.#inLogOrder];
-  }
-
-  /** Returns the former names of one object, oldest first. */
-  of(object: ObjectId): readonly FormerName[] {
-    return this.#byObject.get(object) ?? NO_NAMES;
-  }
-
-  /** Returns the object's name at a record of the log, or undefined if it has not been renamed since. */
-  nameAt(object: ObjectId, position: Position, index: number): string | undefined {
-    for (const former of this.of(object)) {
-      if (former.at > position || (former.at === position && former.index > index))
-        return former.name;
-    }
-    return undefined;
-  }
-
-  /** Returns the name that a record of the log has ended, or undefined if it has renamed no object. */
-  endedBy(position: Position, index: number): FormerName | undefined {
-    return this.#byRecord.get(`${position} ${index}`);
-  }
-
-  add(former: FormerName): void {
-    this.#byRecord.set(`${former.at} ${former.index}`, former);
-    this.#inLogOrder.add(former);
-    this.#byObject.getOrInsert(former.id, []).push(former);
-  }
-
-  /** Removes the names that ended below `trimmed`. Returns the position at which the last ended, or -1. */
-  forget(trimmed: Position): Position {
-    const queue = this.#inLogOrder;
-    let forgotten = -1;
-    for (let first = queue.first; first !== undefined && first.at < trimmed; first = queue.first) {
-      queue.take();
-      this.#byRecord.delete(`${first.at} ${first.index}`);
-      const names = this.#byObject.get(first.id) ?? [];
-      names.shift();
-      if (names.length === 0) this.#byObject.delete(first.id);
-      forgotten = first.at;
-    }
-    return forgotten;
   }
 }

@@ -72,7 +72,7 @@ class FullDisk {
         disk.duringPlayback();
       },
     };
-    const budget = new SpaceBudget(client as never, garbage as never, true);
+    const budget = new SpaceBudget(client as never, garbage as never, { isCompacted: true });
     const context = { client, playback, garbage, budget, compaction };
     const steps = new Backpressure(context as never).makeSpace(10, 0);
     for (let step = steps.next(); ; step = steps.next(), disk.nowMs++) {

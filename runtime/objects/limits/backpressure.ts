@@ -217,7 +217,7 @@ export class Backpressure {
   #mayForceCheckpoint(bytes: number, isFreeing: boolean): boolean {
     const { client, garbage, budget, compaction } = this.#context;
     const { space } = client;
-    if (!compaction.isOn || this.#forcedAt === client.tail()) return false;
+    if (!compaction.isOn || this.#forcedAt === client.tail() || budget.isHeldByAppend) return false;
     if (!budget.isDiskTheCause(bytes)) return true;
     // Deletions must get their checkpoint before they have used up the reserve.
     const freed = space.used() - garbage.costMax();

@@ -9,6 +9,7 @@
  * removal such as clear(), or before a rejection if the estimate may be too high. The shares below uphold
  * protocol.md#limit, and size-limit.test.ts checks that repeated rejections do not measure again.
  */
+
 import { TangoError } from '../../../common/tango-error.ts';
 import type { DataEstimate } from '../../../shared-memory/log-usage.ts';
 import type { ObjectPlayer } from '../base/object-binding.ts';
@@ -16,17 +17,12 @@ import { OBJECT_BYTES } from '../base/state-growth.ts';
 import type { Checkpointer } from '../checkpoints/checkpointer.ts';
 import { expireDue } from '../checkpoints/due-entries.ts';
 import type { Compaction } from '../compaction/compaction.ts';
+import type { PendingChange, Retention } from '../compaction/retention.ts';
 import { DATA_SHARE, dataBytesMax, type SpaceBudget } from '../compaction/space-budget.ts';
 import type { ThreadContext } from '../playback/thread-context.ts';
 import { dataLimitError } from '../records/change-errors.ts';
 import { describeSizes, isDiskFullError, type Procedure, pause } from '../records/log.ts';
-import {
-  BATCH_HEADER_BYTES,
-  isLinked,
-  type ObjectId,
-  type ObjectRecord,
-  RecordKind,
-} from '../records/record.ts';
+import { BATCH_HEADER_BYTES, isLinked, type ObjectId, RecordKind } from '../records/record.ts';
 import type { Backpressure, ChangeUse, SpaceErrors, SpaceNeeds } from './backpressure.ts';
 import { type Growth, growthsOf } from './growth.ts';
 
@@ -42,6 +38,7 @@ const RETRY_MS = 10;
 
 interface QuotaContext extends Pick<ThreadContext, 'client' | 'playback'> {
   readonly checkpointer: Pick<Checkpointer, 'measure' | 'turns'>;
+  readonly retention: Pick<Retention, 'isPending' | 'beforeChanges'>;
   readonly compaction: Pick<Compaction, 'isOn' | 'runForSpace'>;
   readonly budget: SpaceBudget;
   readonly backpressure: Backpressure;
@@ -53,8 +50,7 @@ interface QuotaContext extends Pick<ThreadContext, 'client' | 'playback'> {
   now(): number;
 }
 
-interface Candidate {
-  readonly record: ObjectRecord;
+interface Candidate extends PendingChange {
   readonly bytes: number;
 }
 
@@ -84,8 +80,8 @@ export class DataQuota {
 
   /** Whether changes of `bytes` must pass rejectionsOf(), because the quota is near or they may wait. */
   isNear(bytes: number): boolean {
-    const { client, compaction, backpressure } = this.#context;
-    if (backpressure.mustWait(bytes)) return true;
+    const { client, compaction, backpressure, retention } = this.#context;
+    if (retention.isPending || backpressure.mustWait(bytes)) return true;
     if (!compaction.isOn) return false;
     const [data, max] = [client.memory.usage.data(), dataBytesMax(client)];
     return data.bytes + bytes > NEAR_SHARE * max || data.bytes + data.untrackedBytes + bytes > max;
@@ -125,7 +121,8 @@ export class DataQuota {
 
   /** Waits until the log has space for the changes of one entry. Returns each rejected change's error. */
   *rejectionsOf<C extends Candidate>(changes: readonly C[]): Procedure<Map<C, TangoError>> {
-    const { client, compaction, backpressure } = this.#context;
+    const { client, compaction, backpressure, retention } = this.#context;
+    if (retention.isPending) yield* retention.beforeChanges(changes);
     const allBytes = changes.reduce((sum, { bytes }) => sum + bytes, BATCH_HEADER_BYTES);
     // Allocate FIRST, because a quota that this reveals lowers the data limit.
     const failure = yield* backpressure.prepare(allBytes);

@@ -3,7 +3,7 @@
  * each checkpoint while that is still in memory, so that the trim need not read the file.
  * Benchmark: the p99.9 of `tangolog bench ycsb --records 1000 --rate 10000 --seconds 30 --durability later`.
  */
-import { nominalBytes } from '../../../actors/log-memory.ts';
+
 import type { CheckpointTable, PositionedSummary } from '../base/checkpoint-table.ts';
 import { replacedBy, replacedTo } from '../checkpoints/replaced-range.ts';
 import type { CheckpointContext } from '../checkpoints/state-encoder.ts';
@@ -22,10 +22,9 @@ import {
   trimPrefix,
 } from '../records/log.ts';
 import { unlessTrimmed } from '../records/trimmed-range.ts';
+import { firstRawEntry } from './appended-entries.ts';
 import { TableWait } from './table-wait.ts';
 
-/** By default, the history's share of the log is `compaction.trigger`, clamped to these bounds. */
-const [HISTORY_SHARE_MIN, HISTORY_SHARE_MAX] = [1 / 4, 7 / 16];
 /** This much history remains however low memory is. */
 const HISTORY_MIN = 16 * 2 ** 20;
 const TABLE_POLL_MS = 2;
@@ -33,10 +32,12 @@ const TABLE_POLL_MS = 2;
 const FOLLOWED_BYTES_MAX = 16 * 2 ** 20;
 
 export class HistoryTrimmer {
-  readonly historyBytes: number;
+  /** The entry from `log.append` at which the last automatic trim has stopped, or -1. */
+  stoppedAt: Position = -1;
   /** See Due.retainedMax. */
   retainedMax = Number.POSITIVE_INFINITY;
   readonly #context: CheckpointContext;
+  readonly #retention: { readonly historyBytes: number };
   readonly #checkpoints = new KnownCheckpoints();
   readonly #interims: KnownInterims;
   /** Checkpoints below this position cannot be found, because the file is damaged there. */
@@ -44,14 +45,14 @@ export class HistoryTrimmer {
   /** Caches replacedBy(), which may read many entries, by the position of the checkpoint record. */
   readonly #replaced = new Map<Position, Position>();
 
-  /** @param trigger The option `compaction.trigger`. */
-  constructor(context: CheckpointContext, trigger: number) {
-    const { memory, space } = context.client;
-    const share = Math.max(HISTORY_SHARE_MIN, Math.min(trigger, HISTORY_SHARE_MAX));
+  constructor(context: CheckpointContext, retention: { readonly historyBytes: number }) {
     this.#context = context;
-    this.historyBytes =
-      memory.sizes.historyBytes ?? share * nominalBytes(memory.sizes) * space.chains;
+    this.#retention = retention;
     this.#interims = new KnownInterims(context.client);
+  }
+
+  get historyBytes(): number {
+    return this.#retention.historyBytes;
   }
 
   /** Returns the lowest position that a feed, snapshot or iterator in this process needs, or Infinity. */
@@ -70,17 +71,20 @@ export class HistoryTrimmer {
   /**
    * Trims up to the newest checkpoint after which `historyBytes` of changes and all pinned positions remain.
    * While `isTooLong` is true for what would remain, trims further, at most up to the newest checkpoint.
+   * It never passes an entry from `log.append`.
    * @param isUrgent See TableWait.
    */
   *trim(isTooLong: (from: Position) => boolean, isUrgent?: () => boolean): Procedure<void> {
-    const { client } = this.#context;
+    const { client, playback } = this.#context;
+    // Another process may have stored options in the entries that this thread has not played.
+    const known = client.memory.capabilities.hasOtherProcesses ? playback.position : Infinity;
     if (client.space.used() < this.historyBytes) yield* this.#followCheckpoints();
     const trimMark = client.memory.sequencer.trimMark();
     const isForced = isTooLong(trimMark);
     if (client.space.used() < Math.min(this.historyBytes, this.retainedMax) && !isForced) return;
     // Read the tail BEFORE the search, which may miss the marks above it.
     const tail = client.tail();
-    const { needed, isComplete, isShort } = yield* this.#neededForHistory(trimMark, tail);
+    const { needed, isComplete, isShort } = yield* this.#neededForHistory(trimMark, tail, known);
     // The record of the newest checkpoint may itself be waiting for the space that this trim frees.
     const { sequencer } = client.memory;
     const isWaiting = ({ position }: PositionedSummary): boolean =>
@@ -94,19 +98,23 @@ export class HistoryTrimmer {
       const replaced = yield* this.#replacedBy(checkpoint);
       const unpinnedTo = isForced ? 0 : checkpoint.covered;
       if (!isNewest && isTooLong(replaced)) continue;
+      const end = yield* firstRawEntry(client, trimMark, replaced, true);
+      this.stoppedAt = end < replaced ? end : -1;
       // Record the cause BEFORE the trim, which a feed in another thread may notice at once.
-      if (isShort && replaced > trimMark) client.memory.usage.droppedTo(replaced);
-      return yield* this.#trimTo(replaced, unpinnedTo, checkpoint.position + 1, isUrgent);
+      if (isShort && end > trimMark) client.memory.usage.droppedTo(end);
+      return yield* this.#trimTo(end, unpinnedTo, checkpoint.position + 1, isUrgent);
     }
   }
 
   /**
-   * Returns the checkpoints that the history needs, oldest first. `isComplete` is true if the log from the
-   * first of them to `tail` contains the whole history, or what `retainedMax` leaves of it (`isShort`).
+   * Returns the checkpoints up to `known` that the history needs, oldest first. `isComplete` is true if the
+   * log from the first of them to `tail` contains the whole history, or what `retainedMax`
+   * leaves of it (`isShort`).
    */
   *#neededForHistory(
     trimMark: Position,
     tail: Position,
+    known: Position,
   ): Procedure<{ needed: PositionedSummary[]; isComplete: boolean; isShort: boolean }> {
     const { client, playback } = this.#context;
     const { space, memory } = client;
@@ -118,7 +126,7 @@ export class HistoryTrimmer {
     const pin = this.lowestPin();
     const needed: PositionedSummary[] = [];
     let [history, end, isComplete, isShort] = [0, tail, false, false];
-    let checkpoint = table.furthest(Number.POSITIVE_INFINITY);
+    let checkpoint = table.furthest(known);
     while (checkpoint !== undefined && checkpoint.limit >= trimMark && !isComplete) {
       needed.push(checkpoint);
       // The bytes from a mark to the next record may belong to a checkpoint, even if that has never finished.

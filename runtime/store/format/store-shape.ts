@@ -23,7 +23,7 @@ import { BATCH_HEADER_BYTES } from './batch.ts';
 import { eraseMarks } from './header-marks.ts';
 
 /** The format that this version writes. It reads all earlier formats as well. */
-export const FORMAT = 4;
+export const FORMAT = 5;
 export const SHAPE_BYTES = 4096;
 /** Store ids are below this value. */
 export const ID_END = 2 ** 32;

@@ -232,9 +232,10 @@ export class StoreFollower implements BatchVisitor, RecordVisitor {
     }
     if (this.#isFull() || !lanes.placeEncoded(position, words, base, bytes))
       this.#evictBelow(position + 1);
+    const kind = countWord >>> layout.ENTRY_KIND_SHIFT;
     // The only system entries in a store are checkpoints of the stream state. One process's is enough.
-    if (countWord >>> layout.ENTRY_KIND_SHIFT === layout.EntryKind.SYSTEM)
-      sequencer.raiseCheckpointPosition(position);
+    if (kind === layout.EntryKind.SYSTEM) sequencer.raiseCheckpointPosition(position);
+    else if (kind === layout.EntryKind.APPLICATION) memory.usage.raiseAppendedEnd(position + 1);
     const granted = sequencer.grantNext(streams, count, this.#grantedHeaders);
     assert(granted === position, 'only the holder of the lock advances the tail');
     space.add(BATCH_HEADER_BYTES + words[base + layout.PAYLOAD_BYTES_WORD], count);

@@ -52,7 +52,7 @@ export interface KeptResult {
   readonly expiresAt: number;
   /** Set from finish() until the function returns: the number of the finished job, and its thread. */
   readonly pending: { readonly number: number; readonly thread: number } | undefined;
-  /** True if the outcome is a failure. The limit on failed jobs then spares the job until `expiresAt`. */
+  /** True if the outcome is a failure. The job is then removed at `expiresAt`. */
   readonly isFailure?: boolean | undefined;
 }
 

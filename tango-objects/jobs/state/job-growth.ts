@@ -19,18 +19,20 @@ import {
   ADD,
   COMPLETE,
   DELETE,
+  DELETE_FAILED,
   EXPIRE,
   LATE_ERROR,
   type Operation,
   PROGRESS,
   REJECT,
   readOperation,
+  rulesOf,
   SET_RESULT,
   SUBMIT,
   type Submit,
 } from './job-operation.ts';
-import { awaitingJob, entryAfter, expiredJobs } from './job-results.ts';
-import { runOfOperation } from './job-rules.ts';
+import { awaitingJob, endsWithOutcome, entryAfter, expiredJobs } from './job-results.ts';
+import { failedKeys, runOfOperation } from './job-rules.ts';
 import { submittedJob, withSuccessor } from './job-schedule.ts';
 import { encodeJob } from './job-state.ts';
 import type { JobTable } from './job-table.ts';
@@ -52,6 +54,10 @@ export function jobsGrowth<T>(table: JobTable<T>, stored: Operation<T>): number 
     case DELETE: {
       const job = table.get(operation[1]);
       return job === undefined ? ALWAYS_ALLOWED : -jobSize(job);
+    }
+    case DELETE_FAILED: {
+      const keys = failedKeys(table, operation[1]);
+      return keys.reduce((sum, key) => sum - jobSize(table.get(key)!), 0) || ALWAYS_ALLOWED;
     }
     case COMPLETE: {
       const job = table.runningJob(runOfOperation(operation));
@@ -82,7 +88,8 @@ export function jobsGrowth<T>(table: JobTable<T>, stored: Operation<T>): number 
     case EXPIRE: {
       let freed = 0;
       for (const job of expiredJobs(table, operation[1])) {
-        freed += jobSize(job) - (job.isDone ? 0 : jobSize({ ...job, kept: undefined }));
+        const isRemoved = endsWithOutcome(job, rulesOf(stored));
+        freed += jobSize(job) - (isRemoved ? 0 : jobSize({ ...job, kept: undefined }));
       }
       return Math.min(-freed, ALWAYS_ALLOWED);
     }

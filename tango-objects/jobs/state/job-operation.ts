@@ -27,13 +27,11 @@ export const END_WORKER = 6;
 /** Written by drain(): the threads in a range of incarnations, which is one process, take no more jobs. */
 export const DRAIN = 7;
 
-// Format 2. Its other codes are in FORMAT_2_CODES.
+// Format 2. Its other codes are in REPLACED_CODES.
 /** Like TAKE, which takes the next due ordinary job, but for an isolated job. */
 export const TAKE_ISOLATED = 9;
 /** Requeues a job without counting its attempt. */
 export const RELEASE = 12;
-/** Records an error that was thrown after finish(). */
-export const LATE_ERROR = 13;
 /** Sets a ThreadFlag. */
 export const FLAG_THREADS = 14;
 /** Releases the jobs of these threads and flags the threads as STOPPED, unless they are flagged CRASHED. */
@@ -48,24 +46,16 @@ export const PROGRESS = 21;
 export const LIMIT = 23;
 /** Pauses or resumes the whole queue. */
 export const SET_PAUSED = 24;
-/** Removes up to EXPIRE_BATCH_SIZE results whose `keepMs` has passed, with their finished jobs. */
-export const EXPIRE = 25;
 /** Supplies the result of a job that was finished before its function returned. */
 export const SET_RESULT = 26;
 
-// Format 3.
+// Format 3. Its other codes are in REPLACED_CODES.
 /** Moves the time at which an attempt counts against the rate limit. See start-permit.ts. */
 export const MOVE_START = 27;
 /** Adds a job. For a cron job, `delayMs` is the time until the first occurrence. */
 export const SUBMIT = 28;
 /** Finishes a job. */
 export const COMPLETE = 29;
-/** Records a failed attempt. */
-export const REJECT = 30;
-/** Retries, releases or fails the jobs of a dead thread. */
-export const RECOVER = 31;
-/** Fails a running job permanently, whatever retries it has left. */
-export const ABANDON = 32;
 /** Requeues a running job for a later time without counting its attempt. */
 export const POSTPONE = 33;
 /** Makes a waiting or failed job due. */
@@ -75,18 +65,48 @@ export const RESCHEDULE = 35;
 /** Moves the starts that count against the rate limit back to `now`, if they are later. */
 export const REWIND_STARTS = 36;
 
-/**
- * The codes that only format 2 wrote, each with the code that has replaced it. Both have the same fields and
- * rules, but the old code gives a job no timing: see job-timing.ts.
- */
-const FORMAT_2_CODES: Readonly<Record<number, Operation<unknown>[0] | undefined>> = {
-  8: SUBMIT,
-  10: COMPLETE,
-  11: REJECT,
-  17: RECOVER,
-  19: ABANDON,
-  20: POSTPONE,
-  22: RUN_NOW,
+// Format 5.
+/** Records a failed attempt. */
+export const REJECT = 37;
+/** Retries, releases or fails the jobs of a dead thread. */
+export const RECOVER = 38;
+/** Fails a running job permanently, whatever retries it has left. */
+export const ABANDON = 39;
+/** Records an error that was thrown after finish(). */
+export const LATE_ERROR = 40;
+/** Removes up to EXPIRE_BATCH_SIZE outcomes whose `keepMs` has passed, with their finished or failed jobs. */
+export const EXPIRE = 41;
+/** Removes the jobs with these keys, if they have failed. */
+export const DELETE_FAILED = 42;
+
+/** The rules that distinguish an operation from the operation that has replaced it. */
+export interface OperationRules {
+  /** Whether it gives a job a timing: see job-timing.ts. */
+  readonly isTimed: boolean;
+  /** Whether it calls JobTable.limitFailed(). An EXPIRE then removes no other failed job. */
+  readonly limitsFailed: boolean;
+}
+
+const FORMAT_2: OperationRules = { isTimed: false, limitsFailed: true };
+const FORMAT_3: OperationRules = { isTimed: true, limitsFailed: true };
+const CURRENT: OperationRules = { isTimed: true, limitsFailed: false };
+
+/** The codes that are no longer written, each with its replacement, which has the same fields. */
+const REPLACED_CODES: Readonly<
+  Record<number, readonly [code: Operation<unknown>[0], rules: OperationRules] | undefined>
+> = {
+  8: [SUBMIT, FORMAT_2],
+  10: [COMPLETE, FORMAT_2],
+  11: [REJECT, FORMAT_2],
+  13: [LATE_ERROR, FORMAT_2],
+  17: [RECOVER, FORMAT_2],
+  19: [ABANDON, FORMAT_2],
+  20: [POSTPONE, FORMAT_2],
+  22: [RUN_NOW, FORMAT_2],
+  25: [EXPIRE, FORMAT_2],
+  30: [REJECT, FORMAT_3],
+  31: [RECOVER, FORMAT_3],
+  32: [ABANDON, FORMAT_3],
 };
 
 /** Part of the stored format: every thread that plays an EXPIRE must remove the same results. */
@@ -127,12 +147,13 @@ export const OPERATION_LENGTHS: Readonly<Record<Operation<unknown>[0], number>> 
   [MOVE_START]: 5,
   [RESCHEDULE]: 5,
   [REWIND_STARTS]: 2,
+  [DELETE_FAILED]: 2,
 };
 
 const OPERATIONS = new OperationTable('jobs', {
   ...OPERATION_LENGTHS,
   ...Object.fromEntries(
-    Object.entries(FORMAT_2_CODES).map(([old, code]) => [old, OPERATION_LENGTHS[code!]]),
+    Object.entries(REPLACED_CODES).map(([old, current]) => [old, OPERATION_LENGTHS[current![0]]]),
   ),
 });
 
@@ -230,6 +251,7 @@ export type Operation<T> =
   | readonly [typeof FAIL, ...run: Format1Run, now: number, error: string]
   | readonly [typeof GIVE_BACK, ...run: Format1Run]
   | readonly [typeof DELETE, key: string]
+  | readonly [typeof DELETE_FAILED, keys: readonly string[]]
   | readonly [typeof END_WORKER, worker: SessionId, now: number, keys: readonly string[]]
   | readonly [typeof DRAIN, firstThread: number, lastThread: number]
   | Submit<T>
@@ -295,7 +317,7 @@ export function limitOperation({ concurrency, max, perMs }: JobLimit): Operation
 }
 
 /**
- * Returns a stored operation or, if its code is in FORMAT_2_CODES, a copy with the current code. Throws
+ * Returns a stored operation or, if its code is in REPLACED_CODES, a copy with the current code. Throws
  * ERR_UNSUPPORTED for an unknown operation. The message contains no application data.
  */
 export function readOperation<T>(stored: unknown): Operation<T> {
@@ -303,8 +325,12 @@ export function readOperation<T>(stored: unknown): Operation<T> {
   const operation = stored as Operation<T>;
   const [code, , flags] = operation;
   if (code === FLAG_THREADS || code === UNFLAG_THREADS) checkFlags('operation', flags);
-  const current = FORMAT_2_CODES[code];
-  return current === undefined ? operation : ([current, ...operation.slice(1)] as never);
+  const current = REPLACED_CODES[code];
+  return current === undefined ? operation : ([current[0], ...operation.slice(1)] as never);
+}
+
+export function rulesOf([code]: Operation<unknown>): OperationRules {
+  return REPLACED_CODES[code]?.[1] ?? CURRENT;
 }
 
 /** Throws ERR_UNSUPPORTED unless `flags` is a combination of known thread flags. */
@@ -320,7 +346,7 @@ export function unknownData(what: 'operation' | 'state', which: string): Unknown
 
 /** The conflict key of operations that name no job, such as a take. */
 export const TAKE_CONFLICT_KEY = 'taking';
-/** The conflict key of EXPIRE, which may remove any finished job. */
+/** The conflict key of EXPIRE, which may remove any finished or failed job. */
 export const EXPIRY_CONFLICT_KEY = 'expiry';
 
 /** Returns the conflict key of a job, which never equals one of the keys above. */
@@ -332,6 +358,7 @@ export function conflictKeyOfJob(key: string): string {
 export function conflictKeysOf(operation: Operation<unknown>): string[] {
   if (operation[0] === LEAVE) return [];
   if (operation[0] === EXPIRE) return [EXPIRY_CONFLICT_KEY];
+  if (operation[0] === DELETE_FAILED) return operation[1].map(conflictKeyOfJob);
   if (operation[0] === RECOVER) return [TAKE_CONFLICT_KEY, ...operation[3].map(conflictKeyOfJob)];
   return [typeof operation[1] === 'string' ? conflictKeyOfJob(operation[1]) : TAKE_CONFLICT_KEY];
 }

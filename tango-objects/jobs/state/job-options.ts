@@ -83,8 +83,8 @@ export interface JobOptions {
   readonly group?: string | undefined;
   /**
    * How long a finished job and the value that its function returned are retained, in milliseconds, at
-   * least 1. A job that has failed permanently is retained for at least this long.
-   * @default A finished job is removed at once.
+   * least 1. A job that has failed permanently is removed after the same time.
+   * @default A finished job is removed at once, and a failed job stays.
    */
   readonly keepMs?: number | undefined;
   /**

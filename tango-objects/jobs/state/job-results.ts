@@ -2,7 +2,12 @@
 import { incarnationOf } from '../../../runtime/objects/sessions/own-session.ts';
 import { toStored } from '../../base/stored-value.ts';
 import { type JobEntry, type KeptResult, removalTimeOf } from './job-entry.ts';
-import { type Complete, EXPIRE_BATCH_SIZE, type Run } from './job-operation.ts';
+import {
+  type Complete,
+  EXPIRE_BATCH_SIZE,
+  type OperationRules,
+  type Run,
+} from './job-operation.ts';
 import { followingJob } from './job-schedule.ts';
 import type { JobTable } from './job-table.ts';
 import { repeats } from './job-terms.ts';
@@ -60,13 +65,18 @@ export function expiredJobs<T>(table: JobTable<T>, now: number): JobEntry<T>[] {
   return jobs;
 }
 
-export function expire<T>(table: JobTable<T>, now: number): void {
+export function expire<T>(table: JobTable<T>, now: number, rules: OperationRules): void {
   const jobs = expiredJobs(table, now);
   for (const job of jobs) {
-    if (job.isDone) table.delete(job.key);
+    if (endsWithOutcome(job, rules)) table.delete(job.key);
     else table.set({ ...job, kept: undefined });
   }
-  if (jobs.some(({ kept }) => kept?.isFailure)) table.limitFailed();
+  if (rules.limitsFailed && jobs.some(({ kept }) => kept?.isFailure)) table.limitFailed();
+}
+
+/** Returns true if an EXPIRE removes the job together with its outcome. */
+export function endsWithOutcome(job: JobEntry<unknown>, rules: OperationRules): boolean {
+  return job.isDone === true || (job.kept?.isFailure === true && !rules.limitsFailed);
 }
 
 /** Returns the `kept` of a job that fails permanently at `now`. */

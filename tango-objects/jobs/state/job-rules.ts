@@ -16,6 +16,7 @@ import {
   COMPLETE,
   type Complete,
   DELETE,
+  DELETE_FAILED,
   type Decisions,
   DRAIN,
   EXPIRE,
@@ -30,6 +31,7 @@ import {
   type NextAt,
   type Operation,
   type OperationOf,
+  type OperationRules,
   POSTPONE,
   PROGRESS,
   RECOVER,
@@ -41,6 +43,7 @@ import {
   RUN_NOW,
   type Run,
   readOperation,
+  rulesOf,
   SET_PAUSED,
   SET_RESULT,
   STOP_THREADS,
@@ -102,28 +105,28 @@ export interface FailedAttempt<T> {
 /**
  * A take returns the job, or undefined. An AttemptCode returns whether the attempt was still running, DELETE,
  * RUN_NOW and SET_RESULT whether they found their job, and RECOVER the crashed attempts. REJECT returns the
- * failed attempt, or false if it was no longer running.
+ * failed attempt, or false if it was no longer running, and DELETE_FAILED the number of jobs that it removed.
  */
 export type JobResult<T> =
-  JobEntry<T> | FailedAttempt<T> | FailedAttempt<T>[] | boolean | undefined;
+  JobEntry<T> | FailedAttempt<T> | FailedAttempt<T>[] | boolean | number | undefined;
 
 /** Throws ERR_UNSUPPORTED for an unknown operation, and changes nothing in that case. */
 export function applyOperation<T>(table: JobTable<T>, stored: Operation<T>): JobResult<T> {
   const operation = readOperation<T>(stored);
-  const isTimed = operation === stored;
+  const rules = rulesOf(stored);
   switch (operation[0]) {
     case TAKE:
     case TAKE_ISOLATED:
       return take(table, operation);
     case REJECT:
-      return reject(table, operation, isTimed);
+      return reject(table, operation, rules);
     case COMPLETE:
     case RELEASE:
     case ABANDON:
     case POSTPONE:
     case PROGRESS: {
       const job = table.runningJob(runOfOperation(operation));
-      if (job !== undefined) applyToAttempt(table, job, operation, isTimed);
+      if (job !== undefined) applyToAttempt(table, job, operation, rules);
       return job !== undefined;
     }
     case SET_RESULT: {
@@ -132,7 +135,7 @@ export function applyOperation<T>(table: JobTable<T>, stored: Operation<T>): Job
       return job !== undefined;
     }
     case RUN_NOW:
-      return runNow(table, operation[1], operation[2], isTimed);
+      return runNow(table, operation[1], operation[2], rules.isTimed);
     case RESCHEDULE:
       return void reschedule(table, operation);
     case REWIND_STARTS:
@@ -146,15 +149,17 @@ export function applyOperation<T>(table: JobTable<T>, stored: Operation<T>): Job
       table.queue = { ...table.queue, isPaused: operation[1] };
       return undefined;
     case EXPIRE:
-      return void expire(table, operation[1]);
+      return void expire(table, operation[1], rules);
     case DELETE:
       return table.delete(operation[1]);
+    case DELETE_FAILED:
+      return failedKeys(table, operation[1]).filter((key) => table.delete(key)).length;
     case RECOVER:
-      return recover(table, operation, isTimed);
+      return recover(table, operation, rules);
     case SUBMIT:
-      return void submit(table, operation, isTimed);
+      return void submit(table, operation, rules.isTimed);
     case LATE_ERROR:
-      return void recordLateError(table, operation);
+      return void recordLateError(table, operation, rules);
     case DRAIN:
       return void table.drain(operation[1], operation[2]);
     case FLAG_THREADS:
@@ -180,6 +185,11 @@ export function runOf({ key, number, attempt, worker }: JobEntry<unknown>): Run 
 /** Returns the attempt that an operation refers to. */
 export function runOfOperation(operation: readonly [number, ...Run, ...unknown[]]): Run {
   return [operation[1], operation[2], operation[3], operation[4]];
+}
+
+/** Returns the keys whose jobs have failed permanently. */
+export function failedKeys<T>(table: JobTable<T>, keys: readonly string[]): string[] {
+  return keys.filter((key) => table.get(key)?.failure !== undefined);
 }
 
 function submit<T>(table: JobTable<T>, operation: Submit<T>, isTimed: boolean): void {
@@ -261,20 +271,20 @@ function applyToAttempt<T>(
   table: JobTable<T>,
   running: JobEntry<T>,
   operation: OperationOf<T, AttemptCode>,
-  isTimed: boolean,
+  rules: OperationRules,
 ): void {
   if (operation[0] === PROGRESS) return table.set({ ...running, progress: toStored(operation[5]) });
   const now = operation[5];
   if (operation[0] === RELEASE) return release(table, running, now);
   // A one-off job that finishes needs no timing.
-  const needsTiming = isTimed && (operation[0] !== COMPLETE || repeats(running.terms));
+  const needsTiming = rules.isTimed && (operation[0] !== COMPLETE || repeats(running.terms));
   const job = needsTiming ? timed(running, now) : running;
   switch (operation[0]) {
     case COMPLETE:
       return complete(table, job, operation);
     case ABANDON: {
       const [, , , , , , error, nextAt] = operation;
-      return failPermanently(table, { ...job, error, isolation: undefined }, now, nextAt);
+      return failPermanently(table, { ...job, error, isolation: undefined }, now, nextAt, rules);
     }
     case POSTPONE: {
       const terms = { ...job.terms, isImmediate: false };
@@ -299,22 +309,28 @@ function complete<T>(table: JobTable<T>, job: JobEntry<T>, operation: Complete):
 function reject<T>(
   table: JobTable<T>,
   operation: OperationOf<T, typeof REJECT>,
-  isTimed: boolean,
+  rules: OperationRules,
 ): FailedAttempt<T> | false {
   const [, , , , , now, error, ...decisions] = operation;
   const running = table.runningJob(runOfOperation(operation));
   if (running === undefined) return false;
-  const job = { ...(isTimed ? timed(running, now) : running), error, isolation: undefined };
-  return { job, retriesLeft: fail(table, job, now, decisions) };
+  const job = { ...(rules.isTimed ? timed(running, now) : running), error, isolation: undefined };
+  return { job, retriesLeft: fail(table, job, now, decisions, rules) };
 }
 
 /**
  * Schedules a retry, or fails the job permanently, and returns how many retries the run has left. `job`
  * already contains the attempt's error.
  */
-function fail<T>(table: JobTable<T>, job: JobEntry<T>, now: number, decisions: Decisions): number {
+function fail<T>(
+  table: JobTable<T>,
+  job: JobEntry<T>,
+  now: number,
+  decisions: Decisions,
+  rules: OperationRules,
+): number {
   const dueAt = retryTimeOf(job, now, decisions);
-  if (dueAt === undefined) failPermanently(table, job, now, /* nextAt */ decisions[0]);
+  if (dueAt === undefined) failPermanently(table, job, now, /* nextAt */ decisions[0], rules);
   else requeue(table, { ...job, dueAt, timing: timingAt(job, now) }, now);
   return dueAt === undefined ? 0 : retriesLeftOf(job);
 }
@@ -328,6 +344,7 @@ function failPermanently<T>(
   job: JobEntry<T>,
   now: number,
   nextAt: NextAt,
+  rules: OperationRules,
 ): void {
   table.queue = { ...table.queue, failed: table.queue.failed + 1 };
   const next = followingJob(job, now, nextAt);
@@ -339,7 +356,7 @@ function failPermanently<T>(
   } else {
     const kept = keptFailure(job, now);
     table.setFailed({ ...job, isolation: undefined, timing: undefined, kept });
-    table.limitFailed();
+    if (rules.limitsFailed) table.limitFailed();
   }
 }
 
@@ -368,7 +385,11 @@ function stop<T>(table: JobTable<T>, threads: readonly number[], now: number): v
 }
 
 /** Handles the jobs of a thread that exited without closing the log. `keys` is some or all of its jobs. */
-function recover<T>(table: JobTable<T>, operation: Recover, isTimed: boolean): FailedAttempt<T>[] {
+function recover<T>(
+  table: JobTable<T>,
+  operation: Recover,
+  rules: OperationRules,
+): FailedAttempt<T>[] {
   const [, thread, now, keys, decisions] = operation;
   settleAll(table, thread);
   const { length } = table.keysOf(thread);
@@ -380,10 +401,14 @@ function recover<T>(table: JobTable<T>, operation: Recover, isTimed: boolean): F
   const crashed: FailedAttempt<T>[] = [];
   for (const [i, key] of keys.entries()) {
     const found = table.get(key);
-    const job = found && isTimed ? timed(found, now) : found;
+    const job = found && rules.isTimed ? timed(found, now) : found;
     if (job?.worker === undefined || incarnationOf(job.worker) !== thread) continue;
     if (wasOrderly) release(table, job, now);
-    else crashed.push({ job, retriesLeft: crash(table, job, now, wasAlone, decisions?.[i] ?? []) });
+    else
+      crashed.push({
+        job,
+        retriesLeft: crash(table, job, now, wasAlone, decisions?.[i] ?? [], rules),
+      });
   }
   if (table.keysOf(thread).length === 0) table.clearFlags(thread);
   return crashed;
@@ -407,17 +432,18 @@ function crash<T>(
   now: number,
   wasAlone: boolean,
   decisions: Decisions,
+  rules: OperationRules,
 ): number {
   const retriesLeft = retriesLeftOf(job);
   const isFirst = job.isolation === undefined && job.error !== THREAD_ENDED;
   const crashed = { ...job, error: THREAD_ENDED };
   if (wasAlone || (isFirst && retriesLeft > 0)) {
     const isolation = isFirst ? undefined : (job.isolation ?? NEW_ISOLATION);
-    return fail(table, { ...crashed, isolation }, now, decisions);
+    return fail(table, { ...crashed, isolation }, now, decisions, rules);
   }
   const sharedCrashes = job.isolation === undefined ? 0 : job.isolation.sharedCrashes + 1;
   if (job.isolation?.hasJoined && sharedCrashes >= SHARED_CRASHES_MAX) {
-    failPermanently(table, crashed, now, /* nextAt */ decisions[0]);
+    failPermanently(table, crashed, now, /* nextAt */ decisions[0], rules);
     return 0;
   }
   // An isolated job waits for its due time, which may come from a clock that was ahead.
@@ -430,13 +456,17 @@ function crash<T>(
  * Records an error thrown after finish(). The job is not retried. If the key has a new job, that job gets
  * the error. Otherwise the error is listed as a failed job.
  */
-function recordLateError<T>(table: JobTable<T>, operation: LateError<T>): void {
+function recordLateError<T>(
+  table: JobTable<T>,
+  operation: LateError<T>,
+  rules: OperationRules,
+): void {
   const [, key, data, attempt, dueAt, error] = operation;
   const current = table.get(key);
   if (current !== undefined) return table.set({ ...settled(current), error });
   const terms = blankTerms();
   table.setFailed({ ...table.create(key, { data: toStored(data), terms, dueAt }), attempt, error });
-  table.limitFailed();
+  if (rules.limitsFailed) table.limitFailed();
 }
 
 /**
@@ -501,6 +531,8 @@ export function hasEffect<T>(table: JobTable<T>, operation: Operation<T>): boole
       return table.firstExpiry() <= operation[1];
     case RESCHEDULE:
       return table.get(operation[1])?.timing?.setAt === operation[2];
+    case DELETE_FAILED:
+      return failedKeys(table, operation[1]).length > 0;
     case RUN_NOW:
     case DELETE:
       return table.has(operation[1]);

@@ -27,10 +27,10 @@ import { type JobTotals, newQueueState, opensAt, withSavedStarts } from './queue
 import { WaitingJobs } from './waiting-jobs.ts';
 
 /**
- * How many failed jobs are retained, apart from kept failures and unscheduled cron jobs
- * (docs/reference/jobs.md).
+ * How many failed jobs the operations of formats 1 to 4 retain, apart from kept failures and unscheduled cron
+ * jobs. See OperationRules.
  */
-export const FAILED_MAX = 1000;
+const FAILED_MAX = 1000;
 /**
  * How many drained processes are remembered. Beyond that, the oldest is forgotten and may take jobs. This
  * limit and the next are part of the stored format, because playback applies them.
@@ -266,7 +266,7 @@ export class JobTable<T> {
     this.set({ ...job, worker: undefined, failure: ++this.#failures });
   }
 
-  /** Call after setFailed(): removes the oldest failed jobs if there are too many. */
+  /** Removes the oldest failed jobs beyond FAILED_MAX. Only the operations of formats 1 to 4 call it. */
   limitFailed(): void {
     // Loop, because earlier versions did not apply the limit when they imported jobs.
     while (this.#evictable.size > FAILED_MAX) {

@@ -82,6 +82,20 @@ export interface JobListOptions {
   readonly limit?: number | undefined;
 }
 
+/** The options of {@link TangoJobs.deleteFailed}. `undefined` is rejected, because it would delete more. */
+export interface DeleteFailedOptions {
+  /**
+   * Deletes only the jobs of this group.
+   * @default All failed jobs, with or without a group.
+   */
+  readonly group?: string;
+  /**
+   * The maximum number of jobs to delete, oldest first: a non-negative integer, or `Infinity`.
+   * @default No limit.
+   */
+  readonly limit?: number;
+}
+
 /** A job with its state and data, as {@link TangoJobs.get} returns it. */
 export interface JobDetails<T = unknown> extends JobStatus {
   /** The data that was passed to `add`. It is frozen or, if it cannot be frozen, a copy. */

@@ -117,11 +117,9 @@ function putEntry<T>(table: JobTable<T>, saved: SavedEntry<T>): boolean {
     ...(kept && { isDone, kept: { ...kept, result: toStored(kept.result), pending: undefined } }),
   };
   if (!saved.isFailed) table.set(job);
-  else {
-    // A cron job is listed as failed only if it could not be scheduled, which this store tries again.
-    if (terms.cron !== undefined) table.setFailed({ ...job, timing: { setAt: dueAt } });
-    else table.setFailed({ ...job, kept: job.kept && { ...job.kept, isFailure: true } });
-    table.limitFailed();
-  }
+  // A cron job is listed as failed only if it could not be scheduled, which this store tries again.
+  else if (terms.cron !== undefined) table.setFailed({ ...job, timing: { setAt: dueAt } });
+  else if (terms.keepMs === undefined) table.setFailed(job);
+  else table.setFailed({ ...job, kept: job.kept && { ...job.kept, isFailure: true } });
   return true;
 }

@@ -79,7 +79,7 @@ function tangoCalls(tango: Tango, position: number): Calls {
     sync: () => tango.sync(),
     transact: () => tango.transact(() => 1),
     until: () => tango.until(() => 1),
-    upgrade: () => tango.upgrade([() => {}]),
+    upgrade: () => tango.upgrade({ step1: () => {} }),
   };
 }
 

@@ -120,13 +120,16 @@ test('a request for a lock is not applied only if it was withdrawn', async () =>
 test('an upgrade is unknown once a step has begun', async () => {
   const tango = await logs.open();
   const step = (own: Tango) => own.rename('missing', 'other');
-  assert.is(await codeAndOutcomeOf(() => tango.upgrade([step])), 'ERR_NO_OBJECT unknown');
-  assert.is(await codeAndOutcomeOf(() => tango.upgrade([])), 'ERR_OLD_VERSION not-applied');
+  assert.is(await codeAndOutcomeOf(() => tango.upgrade({ step1: step })), 'ERR_NO_OBJECT unknown');
+  assert.is(await codeAndOutcomeOf(() => tango.upgrade({})), 'ERR_OLD_VERSION not-applied');
 });
 
 test('an upgrade rejects with the very error that its step has thrown', async () => {
   const thrown = new TangoError('ERR_CONFLICT', 'from a step');
-  assert.is(await errorOf((await logs.open()).upgrade([() => Promise.reject(thrown)])), thrown);
+  assert.is(
+    await errorOf((await logs.open()).upgrade({ step1: () => Promise.reject(thrown) })),
+    thrown,
+  );
   assert.is(TangoError.from(structuredClone(thrown)).outcome, 'unknown');
 });
 

@@ -95,7 +95,7 @@ test('a transaction fails if it returns the promises of async callbacks', async 
 test('an error with another outcome does not say that nothing was changed', async () => {
   const error = diskError(DISK_FULL, 'nothing was changed');
   const step = () => Promise.reject(diskError(DISK_FULL, 'nothing was changed'));
-  const ofStep = await errorOf((await logs.open()).upgrade([step]));
+  const ofStep = await errorOf((await logs.open()).upgrade({ step1: step }));
   assert.match(String(withProgress(error, [])), 'nothing was changed');
   for (const copy of [withUnknownOutcome(error), withProgress(error, [7]) as Error, ofStep]) {
     assert.match(copy.message, 'the disk is full, so the call may be incomplete');

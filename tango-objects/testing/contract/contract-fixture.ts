@@ -4,6 +4,7 @@ import { readPosition } from '../../../runtime/log/read.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
 import type { TangoCounter } from '../../counter/tango-counter.ts';
 import { attach, type Tango, type UpgradeStep } from '../../tango.ts';
+import { numbered } from '../support/numbered-steps.ts';
 import { LINKS, OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 import { Caller, type ObjectContract } from './object-contract.ts';
 
@@ -83,7 +84,9 @@ export class ContractFixture {
   /** Adds an upgrade step, and upgrades the log from both clients at once. */
   async upgrade(step: UpgradeStep): Promise<void> {
     this.#upgradeSteps.push(step);
-    await Promise.all([this.tango, this.other].map((client) => client.upgrade(this.#upgradeSteps)));
+    await Promise.all(
+      [this.tango, this.other].map((client) => client.upgrade(numbered(this.#upgradeSteps))),
+    );
   }
 
   /** Calls `use` with a newly attached client that has not played any of the log. */

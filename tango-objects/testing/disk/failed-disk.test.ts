@@ -146,7 +146,7 @@ async function changesOf(tango: Tango): Promise<Calls> {
     'a new object': () => tango.map('new'),
     drop: () => tango.drop('set'),
     rename: () => tango.rename('list', 'renamed'),
-    upgrade: () => tango.upgrade([() => {}]),
+    upgrade: () => tango.upgrade({ step1: () => {} }),
   };
 }
 

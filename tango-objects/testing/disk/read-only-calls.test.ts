@@ -107,7 +107,7 @@ async function changesOf(tango: Tango): Promise<(() => unknown)[]> {
     () => tango.checkpoint(),
     () => tango.forget(1),
     () => tango.vacuum(),
-    () => tango.upgrade([() => {}]),
+    () => tango.upgrade({ step1: () => {} }),
     () => tango.migrate({ etcd: { endpoints: [], prefix: 'p' } }),
     () => log.append(BYTES),
     () => log.appendSync(BYTES),
@@ -177,11 +177,11 @@ calls('compares versions and upgrade steps without recording them', async () => 
     };
   const step = async (tango: Tango) => (await tango.object(classOf(2), 'name')).set('ann');
   await inBackup(
-    (tango) => tango.upgrade([step]),
+    (tango) => tango.upgrade({ step1: step }),
     async (tango) => {
-      await tango.upgrade([step]);
-      assert.is(await codeOf(tango.upgrade([step, step])), 'ERR_READ_ONLY');
-      assert.is(await codeOf(tango.upgrade([])), 'ERR_OLD_VERSION');
+      await tango.upgrade({ step1: step });
+      assert.is(await codeOf(tango.upgrade({ step1: step, step2: step })), 'ERR_READ_ONLY');
+      assert.is(await codeOf(tango.upgrade({})), 'ERR_OLD_VERSION');
       assert.is(await codeOf(tango.object(classOf(1), 'name')), 'ERR_OLD_VERSION');
       assert.is((await tango.object(classOf(3), 'name')).get(), 'ann');
     },

@@ -47,7 +47,8 @@ export const TOPICS: readonly (Topic & { readonly names: string })[] = [
     title: 'Jobs',
     covers: 'job queues and running jobs',
     guide: '[Jobs](../../guides/jobs.md)',
-    names: `TangoJobs JobOptions WorkOptions JobListOptions Job JobInfo JobDetails JobStatus
+    names: `TangoJobs JobOptions WorkOptions JobListOptions DeleteFailedOptions Job
+      JobInfo JobDetails JobStatus
       JobSchedule JobLimit JobStats`,
   },
   {
