@@ -396,7 +396,7 @@ export class Tango extends RuntimeTango {
     options: UpgradeOptions = {},
   ): Promise<void> {
     if (this.world.transactions.isInBody) throw inTransactionError('tango.upgrade()');
-    return timeSliced(upgrade<Tango>(this, this.world.directory, steps, options));
+    return timeSliced(upgrade<Tango>(this, this.world, steps, options));
   }
 
   /** @internal */

@@ -51,21 +51,10 @@ test('the name of a table needs --map', async () => {
 
 const [HEADER, ENTRY] = ['{"tangolog":2}', '{"object":"m","class":"map","key":1,"value":1}'];
 const QUEUE = '{"object":"j","class":"jobs","queue":{"paused":true}}';
-const failedJob = (_: unknown, key: number): string =>
-  JSON.stringify({
-    object: 'j',
-    class: 'jobs',
-    key: `k${key}`,
-    data: 1,
-    dueAt: 1.8e12,
-    failed: true,
-  });
-
 for (const [loss, lines] of [
   ['the end of the export is missing', [HEADER, ENTRY]],
   ["only 1 of the export's 2 lines", [HEADER, ENTRY, '{"tangolog":2,"end":true,"lines":2}']],
   ["only 1 of the export's 3 lines", [ENTRY, '{"tangolog":2,"end":true,"lines":3}']],
-  ['1 of 1,001 failed jobs', Array.from({ length: 1001 }, failedJob)],
   ['only the last of 2 "queue" lines', [QUEUE, QUEUE]],
 ] as const)
   test(`an import needs --partial: ${loss}`, async () => {

@@ -1,8 +1,10 @@
 /** Tests the store tools on maps with stored indexes. recover/damaged-indexes.test.ts damages them. */
+
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { AS_TOOL } from '../../runtime/options/open-options.ts';
 import { temporaryDirectory } from '../../shared-memory/testing/fixtures.ts';
 import { TangoMap } from '../../tango-objects/map/tango-map.ts';
 import {
@@ -95,6 +97,7 @@ test('a vacuum and an import maintain field indexes, and inspect shows their pat
   for (const [key, tool] of [() => vacuumStore(directory), importMap].entries()) {
     const indexes = async () => (await inspectStore(directory)).objects[0].storedIndexes;
     await withStore(directory, async (tango) => (await usersOf(tango)).set(-1 - key, userOf(7)), {
+      ...AS_TOOL,
       compaction: false,
     });
     const before = await indexes();

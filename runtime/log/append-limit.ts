@@ -6,7 +6,7 @@ import { TangoError } from '../../common/tango-error.ts';
 import { failedDiskError } from './disk-error.ts';
 import type { LogAccess } from './log-access.ts';
 import type { Position } from './log-entry.ts';
-import { describeSizes, FORGET_HINT } from './log-space.ts';
+import { describeSizes, TRIM_HINT } from './log-space.ts';
 import { PositionReader } from './position-reader.ts';
 
 /** The fraction of the bytes and positions that `log.append` may use. The rest is reserved for objects. */
@@ -40,7 +40,7 @@ export class AppendLimit {
         ? `${describeSizes(bytes, used, max)} (log.append may use 15/16 of the limit)`
         : `positions=${this.#client.tail() - this.#start}, max=${this.#positionsMax()}`;
     const text = `the log has reached its limit, ${space.describeLimit()}: ${sizes}`;
-    return new TangoError('ERR_LOG_FULL', `${text}; ${FORGET_HINT}, or ${space.adviceOnLimit()}`);
+    return new TangoError('ERR_LOG_FULL', `${text}; ${TRIM_HINT}, or ${space.adviceOnLimit()}`);
   }
 
   /** Returns true if an entry of `bytes` is known to fit, without checking the shared usage. */

@@ -17,7 +17,7 @@ import { JournalStat } from '../../shared-memory/journal-stats.ts';
 import { ThreadState } from '../../shared-memory/thread-table-layout.ts';
 import { AdvisoryLock } from '../../shared-memory/view-table.ts';
 import { headroomMargin, isRegainDue, requiredShare } from './deferred-space.ts';
-import { FORGET_HINT, type LogSpace, OVERSHOOT } from './log-space.ts';
+import { type LogSpace, OVERSHOOT, TRIM_HINT } from './log-space.ts';
 import { type Procedure, pause } from './procedure.ts';
 
 /**
@@ -143,7 +143,7 @@ export class FileSpace {
       if (isNew) this.#wait = { trimMark, endMs: context.now() + SPACE_WAIT_MS_MAX };
       const mayWait = mayImprove && context.now() < (this.#wait?.endMs ?? 0);
       if (isNew || mayWait) yield* this.compact?.() ?? [];
-      else return this.error('the entry', bytes, 'change', FORGET_HINT);
+      else return this.error('the entry', bytes, 'change', TRIM_HINT);
     }
   }
 
@@ -215,7 +215,7 @@ export class FileSpace {
   *confirm(bytes: number, deadline: TimeLimit): Procedure<void> {
     if (yield* this.#tryAllocate(() => bytes + this.#keptBytes(bytes, 'accepted'), deadline))
       return;
-    throw this.error('the entry', bytes, 'accepted', FORGET_HINT);
+    throw this.error('the entry', bytes, 'accepted', TRIM_HINT);
   }
 
   /** Whether tryAllocateInternal() would succeed without waiting. */

@@ -30,7 +30,9 @@ const COUNT_CHUNKS_SHARE = 1 / 4;
 const [RESERVE_BYTES_MAX, RESERVE_SHARE] = [1024 * 1024, 1 / 64];
 
 /** The remedy for a log that is full because automatic trims stop at the first entry from `log.append`. */
-export const FORGET_HINT = 'trim the log with tango.forget(position) after tango.checkpoint()';
+export const FORGET_HINT = 'trim the log with tango.checkpoint() and tango.forget(position)';
+/** The remedy for `log.append`, which also works in a log without a sequencer. */
+export const TRIM_HINT = `${FORGET_HINT} (without objects, use log.trimPrefix)`;
 
 interface SpaceClient {
   readonly memory: LogMemory;

@@ -22,7 +22,9 @@ export function warnOfMemory({ sizes, usage, views }: LogMemory, rss: number): v
   const history = `${usage.droppedTo() > 0 ? 'the oldest' : 'no'} history was dropped`;
   const forLog = `a small historyBytes or replicas: 1${sizes.isClustered ? '' : ', or with a directory'}`;
   const text = `the process is near its memory limit, and ${history}: rss=${rss}, limit=${sizes.memoryLimit}`;
-  const remedy = `raise the limit, or open the log with ${sizes.hasWindow ? 'cacheBytes' : forLog}`;
+  const mayBeAppends = !sizes.hasWindow && !sizes.isClustered && usage.appendedEnd() > 0;
+  const forget = mayBeAppends ? 'call tango.forget() for the entries from log.append, ' : '';
+  const remedy = `${forget}raise the limit, or open the log with ${sizes.hasWindow ? 'cacheBytes' : forLog}`;
   process.emitWarning(`${text}; ${remedy}`, { type: 'TangoWarning', code: 'TANGO_MEMORY_LOW' });
 }
 

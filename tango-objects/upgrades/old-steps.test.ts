@@ -41,19 +41,19 @@ test('later steps and the program open an object with other options', async () =
   const codec = { encode: (plan: string) => Buffer.from(plan), decode: String };
   await tango.upgrade({
     step1: addAdmin,
-    step2: // This step uses the connection of its closure, step3: and does not await its first change.
-      async () => {
-        const plain = await tango.map('users', { indexes });
-        const [[name, plan]] = plain.find('plan', 'pro');
-        const deleted = plain.delete(name);
-        await (await tango.map('users', { codec })).set(name, plan as string);
-        assert.is(await deleted, true);
-      },
+    // This step uses the connection of its closure, and does not await its first change.
+    step2: async () => {
+      const plain = await tango.map('users', { indexes });
+      const [[name, plan]] = plain.find('plan', 'pro');
+      const deleted = plain.delete(name);
+      await (await tango.map('users', { codec })).set(name, plan as string);
+      assert.is(await deleted, true);
+    },
   });
   const users = await tango.map('users', { indexes, codec, durability: 'later' });
   assert.equal(users.find('plan', 'pro'), [['admin', 'pro']]);
   assert.is(
-    await codeOf(() => tango.map('users')),
+    await codeOf(() => tango.map('users', { codec })),
     INVALID,
     "the program's view is never replaced",
   );

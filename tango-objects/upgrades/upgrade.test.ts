@@ -3,9 +3,10 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
-import { codeOf } from '../../shared-memory/testing/fixtures.ts';
+import { codeOf, errorOf } from '../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../shared-memory/testing/within.ts';
 import { TangoLock } from '../lock/tango-lock.ts';
+import { TangoRegister } from '../register/tango-register.ts';
 import type { UpgradeStep } from '../tango.ts';
 import { withCaseFilter } from '../testing/support/case-filter.ts';
 import { numbered } from '../testing/support/numbered-steps.ts';
@@ -144,7 +145,14 @@ test('a runner whose session has expired cannot complete its step', async () => 
 test('rejects invalid steps, and calls from a step or a transaction', async () => {
   const tango = await logs.open();
   const tail = await tango.sync();
-  for (const steps of [undefined, nothing, [nothing, 1], new Array(1)]) {
+  for (const steps of [
+    undefined,
+    nothing,
+    { a: nothing, b: 1 },
+    { a: nothing, 1: nothing },
+    new Map(),
+    assert,
+  ]) {
     assert.is(await codeOf(() => tango.upgrade(steps as never)), 'ERR_INVALID_ARGUMENT');
   }
   assert.is(await codeOf(() => tango.transact(() => void tango.upgrade({}))), 'ERR_UNSUPPORTED');
@@ -155,6 +163,49 @@ test('rejects invalid steps, and calls from a step or a transaction', async () =
   };
   const outcome = codeOf(() => tango.upgrade({ step1: nested }));
   assert.is(await within(10_000, 'the nested call', outcome), 'ERR_UNSUPPORTED');
+});
+
+test('rejects an array, and shows the new form', async () => {
+  const tango = await logs.open();
+  const error = await errorOf(tango.upgrade([nothing, () => {}] as never));
+  assert.is(error.code, 'ERR_INVALID_ARGUMENT');
+  assert.match(error.message, 'write upgrade({ nothing, step2: … })');
+  assert.match((await errorOf(tango.upgrade([] as never))).message, 'write upgrade({})');
+});
+
+test('rejects steps that contradict the recorded names, before any step runs', async () => {
+  const tango = await logs.open();
+  const [a, b, c] = [1, 2, 3].map(pushing);
+  await tango.upgrade({ a, c });
+  await tango.upgrade({ a, c, failing: () => Promise.reject(new Error()) }).catch(() => {});
+  for (const steps of [{ a, b, c }, { c, a }, { c }, { a, renamed: c }, { a, c, b, failing: b }]) {
+    const error = await errorOf(tango.upgrade(steps as never));
+    assert.is(error.code, 'ERR_INVALID_ARGUMENT');
+    assert.match(error.message, 'start with a, c, failing,');
+  }
+  await tango.upgrade({ a, c, failing: nothing, b });
+  assert.equal([...(await tango.list('runs'))], [1, 3, 2]);
+});
+
+test('the first call adopts the count of an earlier format', async () => {
+  const [a, b, c] = [1, 2, 3].map(pushing);
+  for (const completed of [2, 1]) {
+    const { directory } = logs;
+    const writer = await logs.openWithThreads({ directory });
+    await (await writer.hiddenObject(TangoRegister, UPGRADES_NAME)).set({ begun: 2, completed });
+    if (completed === 2)
+      await (await logs.openWithThreads({ directory, readOnly: true })).upgrade({ b, a });
+    assert.is(await codeOf(() => writer.upgrade({ b })), 'ERR_OLD_VERSION');
+    const other = await logs.attach(writer);
+    const codes = await Promise.all([
+      codeOf(writer.upgrade({ a, b })),
+      codeOf(other.upgrade({ c, b })),
+    ]);
+    assert.is(codes.filter((code) => code === 'ERR_INVALID_ARGUMENT').length, 1);
+    assert.is(await codeOf(() => writer.upgrade({ b, a, c })), 'ERR_INVALID_ARGUMENT');
+    assert.equal([...(await writer.list('runs'))], completed === 2 ? [] : [2]);
+    await logs.close();
+  }
 });
 
 test('lists, feeds and metrics do not show the progress or the lock', async () => {

@@ -18,8 +18,8 @@ import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { checkStoredFields } from '../../common/unknown-format.ts';
 import { unlessAborted, whenAborted } from '../../runtime/log/abort.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
-import type { Directory } from '../../runtime/objects/hosting/directory.ts';
 import { isFull } from '../../runtime/objects/records/change-errors.ts';
+import type { Views } from '../../runtime/objects/views.ts';
 import type { Tango } from '../../runtime/tango.ts';
 import type { LockHold } from '../lock/lock-hold.ts';
 import { TangoLock } from '../lock/tango-lock.ts';
@@ -57,7 +57,7 @@ interface RunningStep {
 /** Runs the steps that the log has not completed. See Tango.upgrade. */
 export async function upgrade<T extends Tango>(
   tango: T,
-  directory: Directory,
+  { directory, transactions }: Pick<Views, 'directory' | 'transactions'>,
   given: Readonly<Record<string, Step<T>>>,
   options: UpgradeOptions,
 ): Promise<void> {
@@ -71,7 +71,7 @@ export async function upgrade<T extends Tango>(
   await unlessAborted(tango.sync(), signal);
   if (steps.length === 0 && directory.find(UPGRADES_NAME) === undefined) return;
   const register = await tango.hiddenObject(TangoRegister, UPGRADES_NAME);
-  if (progressOf(register).names === undefined) await adoptNames(tango, register, names);
+  if (progressOf(register).names === undefined) await adoptNames(transactions, register, names);
   if (completedSteps(register, names) === steps.length) return;
   const hold = await (await tango.hiddenObject(TangoLock, UPGRADES_NAME)).acquire({ signal });
   // AbortSignal.any() would reject the signals of a test framework.
@@ -168,9 +168,12 @@ function completedSteps(register: TangoRegister, known: readonly string[]): numb
   throw new TangoError('ERR_OLD_VERSION', `${text}: ${counts}; ${remedy}`);
 }
 
-/** Gives names to the steps that an earlier format has only counted. A later call repeats a failed write. */
+/**
+ * Gives names to the steps that an earlier format has only counted. It is a change of the library, which a
+ * process that only reads may make. On a full disk, a later call makes it.
+ */
 async function adoptNames(
-  tango: Tango,
+  transactions: Views['transactions'],
   register: TangoRegister,
   known: readonly string[],
 ): Promise<void> {
@@ -181,9 +184,8 @@ async function adoptNames(
       register.setSync({ ...progress, names: known.slice(0, begun) });
   };
   if (progressOf(register).begun === 0) return;
-  await tango.transact(adopt, { durability: 'commit' }).catch((error: unknown) => {
-    if (!isFull(error) && (error as TangoError).code !== 'ERR_READ_ONLY') throw error;
-  });
+  const error = await new Promise((ended) => transactions.inBackground(adopt, ended));
+  if (error && !isFull(error) && (error as TangoError).code !== 'ERR_READ_ONLY') throw error;
 }
 
 /**

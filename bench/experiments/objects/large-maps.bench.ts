@@ -151,7 +151,9 @@ async function withLoaded(
   const loaded = await run({ ...store, historyBytes: 0 }, { ...sizes, kind: 'load' });
   const names = readdirSync(folder.path);
   const value = names.reduce((sum, name) => sum + statSync(join(folder.path, name)).size, 0);
-  return { ...loaded, file: { ...loaded.load, value, unit: 'bytes' }, ...(await next(store)) };
+  // The store has recorded the history of the load, so the other tasks ask for the default.
+  const others = await next({ ...store, historyBytes: 112 * 2 ** 20 });
+  return { ...loaded, file: { ...loaded.load, value, unit: 'bytes' }, ...others };
 }
 
 /** Runs the tasks that yield a wanted result, each in a new process. */

@@ -105,7 +105,8 @@ export class EtcdFailure extends Error {
     if (this.isOutOfSpace) {
       const text = 'etcd has reached its quota; compact it, defragment it, then disarm the alarm';
       const reason =
-        'tangolog compacts etcd automatically, but etcd.user may need the root role for that';
+        'tangolog compacts etcd automatically, but etcd.user may need the root role for that, and entries ' +
+        'from log.append stay until tango.forget()';
       return new TangoError('ERR_DISK_FULL', `${text}. ${reason}: ${message}`, { cause });
     }
     if (this.isTooLarge) {

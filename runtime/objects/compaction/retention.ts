@@ -2,7 +2,9 @@
  * The options `historyBytes` and `compaction`, which the directory stores (protocol.md#stored-options). An
  * option that this process was given applies to it. Otherwise the stored value applies.
  */
+
 import { nominalBytes } from '../../../actors/log-memory.ts';
+import { TangoError } from '../../../common/tango-error.ts';
 import { DIRECTORY_ID } from '../base/checkpoint-index.ts';
 import type { StoredOptions } from '../base/directory-operations.ts';
 import { appendToDirectory } from '../checkpoints/record-appender.ts';
@@ -25,6 +27,8 @@ export interface PendingChange {
 }
 
 export class Retention {
+  /** Set by an object whose changes look like those of the library. See ObjectBinding.beginWriting. */
+  isWriter = false;
   readonly #context: RetentionContext;
   readonly #trigger: number;
   /** The given options that this thread has yet to compare with the log. A tool stores none. */
@@ -90,7 +94,12 @@ export class Retention {
     const isWrite = ({ record, generation }: PendingChange): boolean =>
       generation !== ANY_GENERATION &&
       (record.kind !== RecordKind.UPDATE || record.object !== DIRECTORY_ID);
-    yield* this.#store(changes.some(isWrite));
+    try {
+      yield* this.#store(this.isWriter || changes.some(isWrite));
+    } catch (error) {
+      // Deletions must succeed on a full disk. The next change tries again.
+      if (!(error instanceof TangoError)) throw error;
+    }
   }
 
   /** Call it BEFORE a backup or a migration reads the tail. A log in memory stores its options only then. */

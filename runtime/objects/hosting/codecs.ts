@@ -13,6 +13,8 @@ export interface CodecUse {
   readonly hasCodec: boolean;
   /** Whether the map is empty, or the codec can read its first value. */
   decodesValues(): boolean;
+  /** Makes reads and writes of values throw. The view still plays the log, because checkpoints need it. */
+  rejectValues(error: () => TangoError): void;
 }
 
 export function codecUseOf(object: unknown): CodecUse | undefined {

@@ -328,15 +328,13 @@ tables('a result does not expire while it is pending', () => {
 });
 
 tables(
-  'an import, and the next failure in a table over the limit, retain the last 1,000 failed jobs',
+  'the next failure of format 3 in a table over the limit retains the last 1,000 failed jobs',
   () => {
     const jobs = new Jobs();
     const spec = { data: 0, terms: blankTerms(), dueAt: 0 };
     for (let i = 0; i < 1005; i++) jobs.setFailed(jobs.create(`${i}`, spec));
-    const imported = jobs.imported();
-    assert.equal([imported.failed, imported.has('4'), imported.has('5')], [1000, false, true]);
     jobs.add('last', 0, { retries: 0 });
-    jobs.apply(rejectOperation(jobs.take(0), 0, 'no', () => 0));
+    jobs.apply([30, ...rejectOperation(jobs.take(0), 0, 'no', () => 0).slice(1)] as never);
     assert.equal([jobs.failed, jobs.has('5'), jobs.has('6')], [1000, false, true]);
   },
 );

@@ -253,6 +253,7 @@ async function jobCalls(tango: Tango): Promise<Record<string, Calls>> {
       result: () => jobs.result('b'),
       resume: () => jobs.resume(),
       runNow: () => jobs.runNow('b'),
+      deleteFailed: () => jobs.deleteFailed(),
       work: () => jobs.work(() => {}, end),
     },
   };

@@ -52,7 +52,7 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
   {
     what: 'format 2 is replayed with the rules of format 3',
     file: 'tango-objects/jobs/state/job-rules',
-    edits: [['operation === stored', 'true']],
+    edits: [['rulesOf(stored)', '{ ...rulesOf(stored), isTimed: true }']],
     seenBy: ['tango-objects/jobs/state/released-formats', 'does not exempt a job'],
   },
   {

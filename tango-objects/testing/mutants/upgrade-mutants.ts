@@ -32,7 +32,19 @@ export const UPGRADE_MUTANTS: readonly Mutant[] = [
   {
     what: 'an older program runs on the data of an interrupted step',
     file: UPGRADE,
-    edits: [['begun <= known', 'completed <= known']],
+    edits: [['if (begun <= known', 'if (completed <= known']],
     seenBy: [UPGRADE, 'knows fewer steps'],
+  },
+  {
+    what: 'the names of the steps are not compared',
+    file: UPGRADE,
+    edits: [['index >= 0', 'false']],
+    seenBy: [UPGRADE, 'contradict the recorded names'],
+  },
+  {
+    what: 'the second caller replaces the adopted names',
+    file: UPGRADE,
+    edits: [['names === undefined && begun > 0', 'begun > 0']],
+    seenBy: [UPGRADE, 'adopts the count'],
   },
 ];

@@ -197,7 +197,7 @@ export const WAITS: Readonly<Record<string, Wait>> = {
       for (let i = 0; i < 6; i++) await store.map.set('large', 'x'.repeat(1_400_000));
       await store.map.set('other', 1);
       await first.close();
-      store.owner = await store.logs.openWithThreads(store.options);
+      store.owner = await store.logs.openWithThreads({ ...store.options, compaction: true });
       await store.stopDisk();
       await store.use(store.owner);
     },
