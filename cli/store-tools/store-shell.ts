@@ -39,8 +39,8 @@ export async function runShell(directory: string, flags: ShellFlags): Promise<bo
   const { readOnly = false, partial = false } = flags;
   // Reports a missing store with the same code as the other commands.
   new ReadOnlyStore(directory)[Symbol.dispose]();
-  // A store of format 4 or earlier does not record `historyBytes` or `compaction`, so any automatic trim could
-  // remove history that the application retains.
+  // A store of format 4 or earlier does not record `historyBytes` or `compaction`, so any automatic trim
+  // could remove history that the application retains.
   await using tango = await open({
     ...AS_TOOL,
     directory,

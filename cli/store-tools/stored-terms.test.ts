@@ -53,21 +53,24 @@ async function imported(text: string): Promise<string> {
 
 for (const options of [{}, { historyBytes: Infinity }, { compaction: false }]) {
   const name = Object.keys(options)[0] ?? 'no option';
-  test(`a vacuum and both kinds of export preserve the records, with ${name}`, async () => {
-    const directory = await newStore(options);
-    await vacuumStore(directory);
-    await expectRecords(directory, options);
-    let [ofStore, ofMemory] = ['', ''];
-    await exportStore(directory, async (more) => void (ofStore += more));
-    const inMemory = await logs.openWithThreads(options);
-    await fill(inMemory);
-    for await (const line of inMemory.export()) ofMemory += line;
-    assert.is(ofMemory, ofStore);
-    await expectRecords(await imported(ofStore), options);
-  });
+  inLongRun(test)(
+    `a vacuum and both kinds of export preserve the records, with ${name}`,
+    async () => {
+      const directory = await newStore(options);
+      await vacuumStore(directory);
+      await expectRecords(directory, options);
+      let [ofStore, ofMemory] = ['', ''];
+      await exportStore(directory, async (more) => void (ofStore += more));
+      const inMemory = await logs.openWithThreads(options);
+      await fill(inMemory);
+      for await (const line of inMemory.export()) ofMemory += line;
+      assert.is(ofMemory, ofStore);
+      await expectRecords(await imported(ofStore), options);
+    },
+  );
 }
 
-test('an import rejects invalid records', async () => {
+inLongRun(test)('an import rejects invalid records', async () => {
   const map = '{"object":"m","class":"map"';
   for (const [text, message] of [
     ['{"tangolog":2,"historyBytes":-1}', /"historyBytes" must be/],
@@ -121,38 +124,45 @@ async function useNames(tango: Tango): Promise<number> {
 const hasSecret = (directory: string) => readFileSync(join(directory, 'log')).includes('secret');
 
 for (const processes of [false, true]) {
-  test(`a vacuum erases unused names, and tokens still increase, with processes: ${processes}`, async () => {
-    const options = { directory: logs.directory, processes };
-    const tango = await logs.openWithThreads(options);
-    const other = processes ? await logs.openWithThreads(options) : await logs.attach(tango);
-    const token = await useNames(other);
-    const held = await (await other.lock('held')).acquire();
-    const backup = temporaryDirectory();
-    await tango.backup(backup, { history: false });
-    assert.equal([hasSecret(logs.directory), hasSecret(backup)], [true, false]);
-    await tango.vacuum();
-    assert.not(hasSecret(logs.directory));
-    assert.ok(held.isHeld);
-    assert.ok((await (await other.lock('secret lock')).acquire()).token > token);
-    assert.is((await other.counter('visits')).value, 1);
-  });
+  const define = processes ? inLongRun(test) : test;
+  define(
+    `a vacuum erases unused names, and tokens still increase, with processes: ${processes}`,
+    async () => {
+      const options = { directory: logs.directory, processes };
+      const tango = await logs.openWithThreads(options);
+      const other = processes ? await logs.openWithThreads(options) : await logs.attach(tango);
+      const token = await useNames(other);
+      const held = await (await other.lock('held')).acquire();
+      const backup = temporaryDirectory();
+      await tango.backup(backup, { history: false });
+      assert.equal([hasSecret(logs.directory), hasSecret(backup)], [true, false]);
+      await tango.vacuum();
+      assert.not(hasSecret(logs.directory));
+      assert.ok(held.isHeld);
+      assert.ok((await (await other.lock('secret lock')).acquire()).token > token);
+      assert.is((await other.counter('visits')).value, 1);
+    },
+  );
 }
 
-test('a vacuum lets an advancing feed report the changes of a dropped object', async () => {
-  const tango = await logs.openWithThreads({ directory: logs.directory });
-  const map = await tango.map('secret');
-  for (let i = 0; i < 20; i++) await map.set(i, i);
-  await tango.drop('secret');
-  let [count, vacuumed] = [0, undefined as Promise<unknown> | undefined];
-  for await (const _change of tango.changes({ from: 0, to: await tango.sync(), drops: true })) {
-    vacuumed ??= tango.vacuum();
-    await tango.flush();
-    count++;
-  }
-  await vacuumed;
-  assert.is(count, 21);
-  assert.not(hasSecret(logs.directory));
-});
+inLongRun(test)(
+  'a vacuum lets an advancing feed report the changes of a dropped object',
+  async () => {
+    const tango = await logs.openWithThreads({ directory: logs.directory });
+    const map = await tango.map('secret');
+    for (let i = 0; i < 20; i++) await map.set(i, i);
+    await tango.drop('secret');
+    let [count, vacuumed] = [0, undefined as Promise<unknown> | undefined];
+    for await (const _change of tango.changes({ from: 0, to: await tango.sync(), drops: true })) {
+      vacuumed ??= tango.vacuum();
+      await tango.flush();
+      count++;
+    }
+    await vacuumed;
+    assert.is(count, 21);
+    assert.not(hasSecret(logs.directory));
+  },
+);
 
 inLongRun(test)('a vacuum erases the names of the locks of a killed process', async () => {
   const peer = logs.addPeer(Peer.inProcess());

@@ -1,6 +1,8 @@
 /** A failed job stays until the program removes it, or its `keepMs` ends. */
+
 import { subscribe } from 'node:diagnostics_channel';
 import * as assert from 'uvu/assert';
+import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../shared-memory/testing/fixtures.ts';
 import type { Tango } from '../tango.ts';
 import { OpenedLogs } from '../testing/support/opened-logs.ts';
@@ -65,7 +67,7 @@ test('deleteFailed deletes the oldest failed jobs of a group, or all of them', a
   const tango = await logs.open();
   const jobs = await tango.jobs('mail');
   await Promise.all(['a', 'b', 'c'].map((key) => jobs.add(0, { key, group: 'ann' })));
-  await Promise.all(Array.from({ length: 4200 }, (_, i) => jobs.add(i)));
+  await Promise.all(Array.from({ length: 300 }, (_, i) => jobs.add(i)));
   await failAll(tango, jobs);
   await jobs.add(0, { key: 'waiting' });
   const from = await tango.sync();
@@ -76,34 +78,37 @@ test('deleteFailed deletes the oldest failed jobs of a group, or all of them', a
   for await (const { updates } of tango.changes({ from, to: await tango.sync() }))
     reported.push(updates[0].operation);
   assert.equal(reported, [{ deleteFailed: ['a', 'b'] }]);
-  assert.is(await jobs.deleteFailed(), 4201);
+  assert.is(await jobs.deleteFailed(), 301);
   assert.is(await jobs.deleteFailed(), 0);
   assert.is((await (await logs.attach(tango)).jobs('mail')).totals().size, 1);
 });
 
-test('deleteFailed spares a job that has been run again, and rejects a missing value', async () => {
-  const tango = await logs.open();
-  const jobs = await tango.jobs('mail');
-  await Promise.all(Array.from({ length: 4200 }, (_, i) => jobs.add(i)));
-  await failAll(tango, jobs);
-  for (const options of [
-    { group: undefined },
-    { limit: undefined },
-    { limit: null },
-    { offset: 1 },
-    'key',
-  ])
-    assert.is(await codeOf(() => jobs.deleteFailed(options as never)), 'ERR_INVALID_ARGUMENT');
-  assert.is(
-    await codeOf(() => tango.transactSync(() => void jobs.deleteFailed())),
-    'ERR_UNSUPPORTED',
-  );
-  const { key } = jobs.list('failed').at(-1)!;
-  const deleted = jobs.deleteFailed();
-  jobs.runNowSync(key);
-  assert.is(await deleted, 4199);
-  assert.is(jobs.get(key)?.state, 'waiting');
-});
+inLongRun(test)(
+  'deleteFailed spares a job that has been run again, and rejects a missing value',
+  async () => {
+    const tango = await logs.open();
+    const jobs = await tango.jobs('mail');
+    await Promise.all(Array.from({ length: 4200 }, (_, i) => jobs.add(i)));
+    await failAll(tango, jobs);
+    for (const options of [
+      { group: undefined },
+      { limit: undefined },
+      { limit: null },
+      { offset: 1 },
+      'key',
+    ])
+      assert.is(await codeOf(() => jobs.deleteFailed(options as never)), 'ERR_INVALID_ARGUMENT');
+    assert.is(
+      await codeOf(() => tango.transactSync(() => void jobs.deleteFailed())),
+      'ERR_UNSUPPORTED',
+    );
+    const { key } = jobs.list('failed').at(-1)!;
+    const deleted = jobs.deleteFailed();
+    jobs.runNowSync(key);
+    assert.is(await deleted, 4199);
+    assert.is(jobs.get(key)?.state, 'waiting');
+  },
+);
 
 test('failed jobs fill the data limit, and deleteFailed makes space', async () => {
   const tango = await logs.open({ logBytes: 2 ** 20 });

@@ -56,7 +56,7 @@ for (const [kind, openMap] of Object.entries(KINDS)) {
   });
 }
 
-test('the record is written once, survives a rename, a checkpoint and a restart, and ends with a drop', async () => {
+test('the record is written once, survives a rename and a restart, and ends with a drop', async () => {
   const { directory } = logs;
   const first = await logs.openWithThreads({ directory });
   await first.map('old', { codec });

@@ -36,7 +36,7 @@ const APPENDS: Record<string, (tango: Tango) => Promise<number> | number> = {
 };
 
 for (const [name, append] of Object.entries(APPENDS)) {
-  test(`trims stop at the entry of another client's ${name}`, async () => {
+  inLongRun(test)(`trims stop at the entry of another client's ${name}`, async () => {
     const tango = await logs.openWithThreads();
     await churn(tango);
     await expectStop(tango, await append(await logs.attach(tango)));
@@ -44,7 +44,7 @@ for (const [name, append] of Object.entries(APPENDS)) {
 }
 
 for (const place of LOCATIONS) {
-  const define = atLocation(place, place === 'over etcd' ? inLongRun(test) : test);
+  const define = atLocation(place, place === 'in memory' ? test : inLongRun(test));
   define(`trims continue after forget() and log.trim() ${place}`, async () => {
     const [tango, other] = await places.twoClients(logs, place);
     await churn(tango);
@@ -70,7 +70,7 @@ test('trims stop at an entry of an earlier run', async () => {
 });
 
 for (const place of ['in memory', 'on disk']) {
-  test(`the errors of a full log name forget, which makes space ${place}`, async () => {
+  inLongRun(test)(`the errors of a full log name forget, which makes space ${place}`, async () => {
     const tango = await logs.openWithThreads({
       ...(await places.newLog(place)),
       logBytes: 2 ** 20,

@@ -70,28 +70,34 @@ for (const place of LOCATIONS.slice(1)) {
   }
 }
 
-test('a store without options trims its history, and stores nothing', async () => {
+inLongRun(test)('a store without options trims its history, and stores nothing', async () => {
   const store = await newStore();
   assert.not(await visit(store, retains));
   assert.equal(await storedIn(store), {});
 });
 
-test('open stores a higher historyBytes, and a lower value applies until the log closes', async () => {
-  const store = await newStore();
-  assert.not(await visit({ ...store, historyBytes: 0 }, (tango) => retains(tango, 2)));
-  assert.equal(await storedIn(store), {});
-  await visit({ ...store, historyBytes: 1e7 }, async () => {});
-  assert.not(await visit({ ...store, historyBytes: 0 }, (tango) => retains(tango, 2)));
-  assert.equal(await storedIn(store), { historyBytes: 1e7 });
-});
+inLongRun(test)(
+  'open stores a higher historyBytes, and a lower value applies until the log closes',
+  async () => {
+    const store = await newStore();
+    assert.not(await visit({ ...store, historyBytes: 0 }, (tango) => retains(tango, 2)));
+    assert.equal(await storedIn(store), {});
+    await visit({ ...store, historyBytes: 1e7 }, async () => {});
+    assert.not(await visit({ ...store, historyBytes: 0 }, (tango) => retains(tango, 2)));
+    assert.equal(await storedIn(store), { historyBytes: 1e7 });
+  },
+);
 
-test("the creator's historyBytes is stored even if it is low, and makes feeds pin the log", async () => {
-  const tango = await logs.openWithThreads(await newStore({ historyBytes: 0 }));
-  const feed = tango.changes()[Symbol.asyncIterator]();
-  assert.ok(await retains(tango, 2));
-  await feed.return?.();
-  assert.not(await retains(tango, 2));
-});
+inLongRun(test)(
+  "the creator's historyBytes is stored even if it is low, and makes feeds pin the log",
+  async () => {
+    const tango = await logs.openWithThreads(await newStore({ historyBytes: 0 }));
+    const feed = tango.changes()[Symbol.asyncIterator]();
+    assert.ok(await retains(tango, 2));
+    await feed.return?.();
+    assert.not(await retains(tango, 2));
+  },
+);
 
 test('the compaction: false of a process that only reads is not stored', async () => {
   const store = await newStore();
@@ -105,48 +111,57 @@ test('the compaction: false of a process that only reads is not stored', async (
   assert.equal(await storedIn(store), {});
 });
 
-test('the compaction: false of a process that only works on jobs is stored', async () => {
-  const store = await newStore();
-  await visit(store, async (tango) => (await tango.jobs('jobs')).add(0));
-  await visit({ ...store, compaction: false }, async (tango) => {
-    const stop = new AbortController();
-    await (await tango.jobs('jobs')).work(() => stop.abort(), stop);
-  });
-  assert.equal(await storedIn(store), { compaction: false });
-});
+inLongRun(test)(
+  'the compaction: false of a process that only works on jobs is stored',
+  async () => {
+    const store = await newStore();
+    await visit(store, async (tango) => (await tango.jobs('jobs')).add(0));
+    await visit({ ...store, compaction: false }, async (tango) => {
+      const stop = new AbortController();
+      await (await tango.jobs('jobs')).work(() => stop.abort(), stop);
+    });
+    assert.equal(await storedIn(store), { compaction: false });
+  },
+);
 
 function hasDeadline({ player }: { player: { nextDeadline?(): number } }): boolean {
   return Number.isFinite(player.nextDeadline?.());
 }
 
-test('the option precedes the first change that it retains, even a blocking change', async () => {
-  const tango = await logs.openWithThreads({ ...(await newStore()), compaction: false });
-  const map = await tango.map('map');
-  const position = await tango.sync();
-  map.setSync('a', 2);
-  const entry = await tango.log.read(position);
-  assert.equal(entry.kind === 'data' && [...entry.streams], [DIRECTORY_ID]);
-  assert.equal(viewsOf(tango).directory.options, { compaction: false });
-  map.setSync('a', 3);
-  assert.is(await tango.sync(), position + 3);
-});
+inLongRun(test)(
+  'the option precedes the first change that it retains, even a blocking change',
+  async () => {
+    const tango = await logs.openWithThreads({ ...(await newStore()), compaction: false });
+    const map = await tango.map('map');
+    const position = await tango.sync();
+    map.setSync('a', 2);
+    const entry = await tango.log.read(position);
+    assert.equal(entry.kind === 'data' && [...entry.streams], [DIRECTORY_ID]);
+    assert.equal(viewsOf(tango).directory.options, { compaction: false });
+    map.setSync('a', 3);
+    assert.is(await tango.sync(), position + 3);
+  },
+);
 
-test('compaction: true ends a stored false, and historyBytes only suspends it', async () => {
-  const store = await newStore({ compaction: false });
-  assert.not(await visit({ ...store, historyBytes: 0 }, (tango) => retains(tango, 2)));
-  assert.equal(await storedIn(store), { compaction: false });
-  await visit({ ...store, compaction: true }, async () => {});
-  assert.not(await visit(store, retains));
-});
+inLongRun(test)(
+  'compaction: true ends a stored false, and historyBytes only suspends it',
+  async () => {
+    const store = await newStore({ compaction: false });
+    assert.not(await visit({ ...store, historyBytes: 0 }, (tango) => retains(tango, 2)));
+    assert.equal(await storedIn(store), { compaction: false });
+    await visit({ ...store, compaction: true }, async () => {});
+    assert.not(await visit(store, retains));
+  },
+);
 
-test('the error of a full log names the stored compaction: false', async () => {
+inLongRun(test)('the error of a full log names the stored compaction: false', async () => {
   const tango = await logs.openWithThreads(await newStore({ compaction: false }));
   const error = await errorOf(retains(tango, 100));
   assert.is(error.code, 'ERR_LOG_FULL');
   assert.match(error.message, /has recorded compaction: false; open it with compaction: true/);
 });
 
-test('a log without objects gets no entry for its options', async () => {
+inLongRun(test)('a log without objects gets no entry for its options', async () => {
   const store = { directory: logs.directory, historyBytes: Infinity };
   for (const position of [0, 1]) {
     await visit(store, async ({ log }) => {
@@ -156,7 +171,7 @@ test('a log without objects gets no entry for its options', async () => {
   }
 });
 
-test('backups of a store and of a log in memory have the options', async () => {
+inLongRun(test)('backups of a store and of a log in memory have the options', async () => {
   const stored = { historyBytes: 1e9 };
   for (const source of [await newStore(stored), stored]) {
     const tango = await logs.openWithThreads(source);
