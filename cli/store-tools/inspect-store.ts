@@ -38,6 +38,8 @@ export interface StoreReport {
   readonly processes: readonly ProcessStats[];
   readonly log: LogReport;
   readonly objects: readonly ObjectReport[];
+  /** The stored `historyBytes`, which is null for Infinity, and `compaction`. Absent if there are none. */
+  readonly options?: { readonly historyBytes?: number | null; readonly compaction?: boolean };
   /** The progress of `tango.upgrade()`. Absent if no step has begun. */
   readonly upgrades?: UpgradeProgress;
 }
@@ -61,6 +63,8 @@ export interface LogReport {
 export interface ObjectReport {
   readonly name: string;
   readonly class: string;
+  /** Set for a map that has a codec. */
+  readonly codec?: true;
   /** The number of elements, or null if the class has no elements or is a custom class. */
   readonly elements: number | null;
   /** The size of the object's state in a checkpoint, or null if it is unknown. */
@@ -90,7 +94,7 @@ export function inspectStore(directory: string, report?: ReportProgress): Promis
       const objects: ObjectReport[] = [];
       for (const object of snapshot.named()) {
         if (isHidden(object)) continue;
-        const { name, type } = object;
+        const { name, type, codec } = object;
         const {
           count: elements,
           bytes,
@@ -98,10 +102,19 @@ export function inspectStore(directory: string, report?: ReportProgress): Promis
         } = await classOfObject(object).inspect(snapshot, object);
         const sizes = { elements: elements ?? null, bytes: bytes ?? null };
         const indexes = table && type !== 'set' && { storedIndexes: storedIndexesOf(table) };
-        objects.push({ name, class: type, ...sizes, ...indexes });
+        objects.push({ name, class: type, ...(codec && { codec }), ...sizes, ...indexes });
       }
       const upgrades = progressOf((await snapshot.replayed(TangoRegister, UPGRADES_NAME)).object);
-      return { ...facts, ...users, log, objects, ...(upgrades.begun > 0 && { upgrades }) };
+      const stored = snapshot.storedOptions;
+      const options = {
+        ...stored,
+        ...(stored.historyBytes === Infinity && { historyBytes: null }),
+      };
+      const recorded = {
+        ...(Object.keys(options).length > 0 && { options }),
+        ...(upgrades.begun > 0 && { upgrades }),
+      };
+      return { ...facts, ...users, log, objects, ...recorded };
     },
     { report },
   );
@@ -132,6 +145,7 @@ export function describeStore(report: StoreReport): string {
       `${logBytes}, entryBytesMax ${showBytes(entryBytesMax)}, ` +
         `storageUnits ${storageUnits}, replicas ${replicas}`,
     ],
+    ...optionRows(report),
     ...openRows(report),
     ...logRows(report.log),
     ...upgradeRows(report),
@@ -139,6 +153,15 @@ export function describeStore(report: StoreReport): string {
   return [formatRows(rows), objectTable(report.objects), ...indexTable(report.objects)].join(
     '\n\n',
   );
+}
+
+function optionRows({ options: { historyBytes, compaction } = {} }: StoreReport): string[][] {
+  const history = historyBytes === null ? 'Infinity' : historyBytes && showBytes(historyBytes);
+  const texts = [
+    ...(history === undefined ? [] : [`historyBytes ${history}`]),
+    ...(compaction === false ? ['compaction false'] : []),
+  ];
+  return texts.length > 0 ? [['options', texts.join(', ')]] : [];
 }
 
 function openRows({ openIn, processes, log: { closed, cutBytes } }: StoreReport): string[][] {
@@ -181,8 +204,10 @@ function upgradeRows({ upgrades }: StoreReport): string[][] {
 function objectTable(objects: readonly ObjectReport[]): string {
   if (objects.length === 0) return 'no objects';
   const formatCount = (value: number | null): string => (value === null ? '-' : grouped(value));
-  const rows = objects.map(({ name, class: type, elements, bytes }) => {
-    const label = isKnownClass(type) ? type : `${type} (the application's)`;
+  const rows = objects.map(({ name, class: type, codec, elements, bytes }) => {
+    const label = isKnownClass(type)
+      ? `${type}${codec ? ' with a codec' : ''}`
+      : `${type} (the application's)`;
     return [printable(name), label, formatCount(elements), formatCount(bytes)];
   });
   return textTable(['object', 'class', 'elements', 'bytes'], rows);

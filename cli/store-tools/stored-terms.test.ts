@@ -87,7 +87,7 @@ inLongRun(test)(
   async () => {
     for (const options of [{}, { historyBytes: 1e9 }]) {
       const directory = await newStore(options);
-      const [recovered, fresh] = [join(directory, 'recovered'), join(directory, 'fresh')];
+      const [recovered, fresh] = [temporaryDirectory(), temporaryDirectory()];
       const succeeds = (args: string[], input = ''): string =>
         execFileSync(process.execPath, [CLI, ...args], {
           input,
@@ -99,7 +99,9 @@ inLongRun(test)(
       succeeds(['shell', directory], "await (await tango.counter('c')).add(1)\n");
       for (const to of [directory, fresh])
         succeeds(['import', to, '--map', 'new', '--key', 'id'], '{"id":1}\n');
-      assert.match(succeeds(['inspect', directory]), /1 step completed .*"addUsers"/);
+      const report = succeeds(['inspect', directory]);
+      assert.match(report, /1 step completed .*"addUsers"[^$]*users +map with a codec/);
+      assert.is(/^options +historyBytes \d/m.test(report), 'historyBytes' in options);
       succeeds(['verify', directory]);
       succeeds(['recover', directory, recovered]);
       for (const store of [directory, recovered]) await expectRecords(store, options);

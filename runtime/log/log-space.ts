@@ -29,10 +29,9 @@ const COUNT_CHUNKS_SHARE = 1 / 4;
  */
 const [RESERVE_BYTES_MAX, RESERVE_SHARE] = [1024 * 1024, 1 / 64];
 
-/** The remedy for a log that is full because automatic trims stop at the first entry from `log.append`. */
-export const FORGET_HINT = 'trim the log with tango.checkpoint() and tango.forget(position)';
-/** The remedy for `log.append`, which also works in a log without a sequencer. */
-export const TRIM_HINT = `${FORGET_HINT} (without objects, use log.trimPrefix)`;
+/** The remedy if `log.append` lacks space. Automatic trims stop at its first entry. */
+export const TRIM_HINT =
+  'trim the log with tango.forget(position) or, without objects, log.trimPrefix(position)';
 
 interface SpaceClient {
   readonly memory: LogMemory;

@@ -50,9 +50,12 @@ for (const [kind, openMap] of Object.entries(KINDS)) {
 
   test(`a codec that cannot read a ${kind} does not lock out its program`, async () => {
     const tango = await logs.open();
-    await (await openMap(tango)).set(1, { name: 'ann' });
-    await openMap(await logs.attach(tango), { codec });
-    assert.equal((await openMap(await logs.attach(tango))).get(1), { name: 'ann' });
+    const plain = await openMap(tango);
+    await plain.set(1, Buffer.from('bytes'));
+    await plain.set(2, { name: 'ann' });
+    for (const mistaken of [codec, identity])
+      await openMap(await logs.attach(tango), { codec: mistaken });
+    assert.equal((await openMap(await logs.attach(tango))).get(2), { name: 'ann' });
   });
 }
 

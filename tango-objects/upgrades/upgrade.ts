@@ -126,7 +126,10 @@ export function progressOf(register: TangoRegister): UpgradeProgress {
 /** Validates the steps, and returns copies so that the caller cannot change them while they run. */
 function checkSteps<S>(steps: Readonly<Record<string, S>>): [names: string[], steps: S[]] {
   if (Array.isArray(steps)) {
-    const names = steps.map((step, i) => (step?.name ? step.name : `step${i + 1}: …`));
+    const given = steps.map((step) => String(step?.name ?? ''));
+    const isUsable = (name: string, i: number): boolean =>
+      /^[\w$]+$/.test(name) && given.indexOf(name) === i;
+    const names = given.map((name, i) => (isUsable(name, i) ? name : `step${i + 1}: …`));
     const form = `upgrade({ ${names.join(', ')} })`.replace('{  }', '{}');
     const text = `upgrade steps must have names, so an array is not accepted; write ${form}`;
     throw new TangoError('ERR_INVALID_ARGUMENT', `${text}, with the steps in the same order`);

@@ -12,13 +12,7 @@
  */
 
 import { TangoError } from '../../../common/tango-error.ts';
-import {
-  describeSizes,
-  FORGET_HINT,
-  failedDiskError,
-  type LogClient,
-  type Position,
-} from '../records/log.ts';
+import { describeSizes, failedDiskError, type LogClient, type Position } from '../records/log.ts';
 import type { LogGarbage } from './log-garbage.ts';
 import type { Retention } from './retention.ts';
 
@@ -114,10 +108,11 @@ export class SpaceBudget {
   #manualRemedy(): string | undefined {
     if (this.#retention.isCompacted) {
       const cause = `automatic trims stop at an entry from log.append, at position=${this.appendedAt}`;
-      return this.isHeldByAppend ? `${cause}; ${FORGET_HINT}` : undefined;
+      const remedy = `discard your old entries with tango.forget(p), where p > ${this.appendedAt}`;
+      return this.isHeldByAppend ? `${cause}; ${remedy}` : undefined;
     }
     const isStored = this.#client.memory.sizes.compaction === undefined;
-    const stored = 'the log has recorded compaction: false; open it with compaction: true, ';
+    const stored = 'the log has recorded compaction: false; open it with compaction: true, or ';
     return `${isStored ? stored : ''}call checkpoint() and forget()`;
   }
 

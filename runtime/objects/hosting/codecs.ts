@@ -11,7 +11,7 @@ export const CODEC = Symbol();
 /** What a map reports about its codec. Any other object reports nothing. */
 export interface CodecUse {
   readonly hasCodec: boolean;
-  /** Whether the map is empty, or the codec can read its first value. */
+  /** Whether the codec can read the map's first values, if there are any. */
   decodesValues(): boolean;
   /** Makes reads and writes of values throw. The view still plays the log, because checkpoints need it. */
   rejectValues(error: () => TangoError): void;
