@@ -48,7 +48,7 @@ function startWriter(options: OpenOptions) {
 async function exportedStep(directory: string): Promise<number> {
   const lines: string[] = [];
   const exported = await exportStore(directory, async (text) => void lines.push(text));
-  assert.equal(exported, { objects: 3, missing: [], otherEntries: 0 });
+  assert.equal(exported, { objects: 3, missing: [], historyDamage: undefined });
   const parsed = lines
     .join('')
     .trimEnd()

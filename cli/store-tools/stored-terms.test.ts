@@ -104,7 +104,9 @@ inLongRun(test)(
       assert.is(/^options +historyBytes \d/m.test(report), 'historyBytes' in options);
       succeeds(['verify', directory]);
       succeeds(['recover', directory, recovered]);
-      for (const store of [directory, recovered]) await expectRecords(store, options);
+      const copy = temporaryDirectory();
+      succeeds(['import', copy], succeeds(['export', directory]));
+      for (const store of [directory, recovered, copy]) await expectRecords(store, options);
       await using tango = await open({ directory: fresh });
       assert.equal(viewsOf(tango).directory.options, {});
     }

@@ -3,13 +3,16 @@
  * their creation. If it has lost a creation, a placeholder must take that number, or every later name would
  * refer to the wrong object.
  */
+
 import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { detachedObject } from '../../../runtime/objects/base/detached-binding.ts';
+import { type Creation, kindOf } from '../../../runtime/objects/base/directory-operations.ts';
 import { encodeState } from '../../../runtime/objects/base/object-state.ts';
 import { Directory, type DirectoryEntry } from '../../../runtime/objects/hosting/directory.ts';
 import type { LogReference } from '../../../runtime/objects/records/log-reference.ts';
 import { type ObjectId, streamOf, type Update } from '../../../runtime/objects/records/record.ts';
 import { updateOf } from '../../../runtime/objects/records/record-writer.ts';
+import { decodeValue } from '../../../runtime/objects/values/value-codec.ts';
 import type { Loss } from './stream-losses.ts';
 import type { Change } from './surviving-changes.ts';
 
@@ -70,7 +73,7 @@ export class RebuiltDirectory {
     const missing = highest + 1 - state.streams;
     const hasLaterLoss = (losses.at(-1)?.end ?? 0) > (history.changes.at(-1)?.at.position ?? 0);
     if (missing > 0 && !hasLaterLoss)
-      ({ state, placeholders } = replay(history, placeholders + missing));
+      ({ state, placeholders } = replay(history, placeholders + missing, true));
     this.#state = state;
     this.#changes = [...history.changes];
     this.inferredFrom = losses[0]?.start ?? Number.POSITIVE_INFINITY;
@@ -136,25 +139,31 @@ export function madeUpdate(object: ObjectId, operation: unknown): Update {
   return updateOf(object, [], operation, () => 1);
 }
 
-/** Plays the changes. After a loss, it inserts `lostCreations` placeholders, or more if ids are in use. */
+/**
+ * Plays the changes. After a loss, it inserts `lostCreations` placeholders, or more if ids are in use. Unless
+ * that number `isKnown`, a later creation that has counted the streams overrides it.
+ */
 function replay(
   { state, covered, changes, losses, firstChanges }: DirectoryHistory,
   lostCreations: number,
+  isKnown = false,
 ): { state: DirectoryState; placeholders: number } {
   const { object, player } = detachedObject(StoredDirectory, DIRECTORY_ID, 'the directory');
   if (state !== undefined) player.restore(state);
   let placeholders = 0;
-  const needsPlaceholder = (at: LogReference): boolean => {
+  const needsPlaceholder = (at: LogReference, counted: number | undefined): boolean => {
     const passed = losses.filter(({ start }) => start < at.position);
     if (passed.length === 0) return false;
     const ahead = losses.slice(passed.length).filter(({ isCertain }) => isCertain).length;
     const { free, streams } = object.stored;
     const firstChange = firstChanges.get(free[0] ?? FIRST_OBJECT_ID + streams);
-    return placeholders < lostCreations - ahead || (firstChange ?? Infinity) < at.position;
+    if (streams < (counted ?? 0) || (firstChange ?? Infinity) < at.position) return true;
+    return (isKnown || counted === undefined) && placeholders < lostCreations - ahead;
   };
   for (const { update, at } of changes) {
     if (at.position < covered) continue;
-    while (losses.length > 0 && player.failure() === undefined && needsPlaceholder(at)) {
+    const counted = losses.length > 0 ? streamsCountedBy(update) : undefined;
+    while (losses.length > 0 && player.failure() === undefined && needsPlaceholder(at, counted)) {
       const operation = { name: PLACEHOLDER + placeholders++, type: UNKNOWN_TYPE };
       player.apply(madeUpdate(DIRECTORY_ID, operation), at);
     }
@@ -163,4 +172,12 @@ function replay(
   const failure = player.failure();
   if (failure !== undefined) throw failure;
   return { state: object.stored, placeholders };
+}
+
+/** Returns a lower bound for the number of streams. A drop, a rename and an earlier creation give none. */
+function streamsCountedBy({ bytes, start, end }: Update): number | undefined {
+  const operation = decodeValue(bytes, start, end);
+  const kind = kindOf(operation);
+  if (kind === 'drop' || kind === 'rename') return undefined;
+  return kind === 'create' ? (operation as Creation | undefined)?.streams : 0;
 }

@@ -1,4 +1,5 @@
 /** Tests the recovery from each kind of damage that needs its own rule. */
+
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -9,6 +10,7 @@ import { TangoObject } from '../../../runtime/objects/base/tango-object.ts';
 import { type Commit, RecordKind } from '../../../runtime/objects/records/record.ts';
 import { updateOf } from '../../../runtime/objects/records/record-writer.ts';
 import type { OpenOptions } from '../../../runtime/options/open-options.ts';
+import { AS_TOOL } from '../../../runtime/options/open-options.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { temporaryDirectory } from '../../../shared-memory/testing/fixtures.ts';
 import { attach, open, type Tango } from '../../../tango-objects/tango.ts';
@@ -66,7 +68,7 @@ async function fileOf(
 ): Promise<Buffer> {
   const directory = mkdtempSync(join(folder, 'source-'));
   {
-    await using tango = await open({ ...options, directory, compaction: false });
+    await using tango = await open({ ...AS_TOOL, ...options, directory, compaction: false });
     await fill(tango);
   }
   return readFileSync(join(directory, 'log'));
@@ -394,6 +396,25 @@ inLongRun(kinds)('reads a moved segment whose first header is lost', async () =>
     assert.ok(count <= 3);
     for await (const _entry of log.entries()) count++;
     assert.is(count, 80);
+  });
+});
+
+kinds('a lost record of a codec does not shift the names of later objects', async () => {
+  const codec = { encode: (text: string) => Buffer.from(text), decode: String };
+  const file = await fileOf(async (tango) => {
+    await (await tango.map('padding')).set(1, 'some padding'.repeat(100));
+    await (await tango.map('coded', { codec })).set(1, 'more padding'.repeat(100));
+    await (await tango.map('padding')).set(1, 'after the damage');
+    const maps = [await tango.map('a'), await tango.map('b')];
+    for (const map of maps) await map.set('name', map.name);
+  });
+  const bytes = Buffer.from(file).fill(
+    0,
+    file.indexOf('some padding'),
+    file.indexOf('more padding'),
+  );
+  await recovered({ bytes }, async (tango) => {
+    for (const name of ['a', 'b']) assert.is((await tango.map(name)).get('name'), name);
   });
 });
 

@@ -161,6 +161,7 @@ jobs operation 41: 2
 jobs operation 42: 2
 locks operation 4: 1
 upgrades state fields: begun completed names
+directory create fields: name type refers streams
 directory options fields: options
 directory codec fields: codec
 directory forget fields: forget

@@ -6,6 +6,11 @@ export interface Creation {
   readonly name: string;
   readonly type: string;
   readonly refers?: true;
+  /**
+   * The number of streams that the writer knew to be allocated. Only `tangolog recover` reads it, to find out
+   * how many lost operations were creations. Absent before format 5.
+   */
+  readonly streams?: number;
 }
 
 export interface Drop {
@@ -42,7 +47,7 @@ export type Operation = Creation | Drop | Rename | Bookkeeping;
 
 /** The stored fields that this version knows. Any other field causes ERR_UNSUPPORTED. */
 export const DIRECTORY_FIELDS = {
-  create: ['name', 'type', 'refers'],
+  create: ['name', 'type', 'refers', 'streams'],
   drop: ['drop', 'trimmed'],
   rename: ['rename', 'to', 'trimmed'],
   options: ['options'],

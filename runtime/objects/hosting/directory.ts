@@ -67,7 +67,7 @@ export interface DirectoryListener {
 }
 
 /** The name and type of an object. */
-export interface NamedObject extends Creation {
+export interface NamedObject extends Omit<Creation, 'streams'> {
   /** See DirectoryEntry. */
   readonly codec?: true;
 }
@@ -154,7 +154,7 @@ export class Directory extends ReplicatedObject<Operation> {
     refers: boolean,
     durability?: Durability,
   ): Promise<DirectoryEntry> {
-    const operation = { name, type, ...(refers && { refers }) };
+    const operation = { name, type, ...(refers && { refers }), streams: this.#streams };
     return this.#binding.withDurability(durability, () => this.change(operation, [name]));
   }
 
@@ -224,7 +224,7 @@ export class Directory extends ReplicatedObject<Operation> {
     if ('drop' in operation)
       return this.entries.has(operation.drop) ? FREES_UNKNOWN : ALWAYS_ALLOWED;
     if (!('name' in operation)) return ALWAYS_ALLOWED;
-    const { name, ...fields } = operation;
+    const { name, streams: _streams, ...fields } = operation;
     if (this.entries.has(name)) return 0;
     const entry = { id: FIRST_OBJECT_ID + this.#streams, since: TYPICAL_POSITION, ...fields };
     return elementSize([name, entry]) + OBJECT_BYTES + EMPTY_STATE_BYTES;

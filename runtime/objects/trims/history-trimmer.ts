@@ -40,6 +40,8 @@ export class HistoryTrimmer {
   readonly #retention: { readonly historyBytes: number };
   readonly #checkpoints = new KnownCheckpoints();
   readonly #interims: KnownInterims;
+  /** No entry from `log.append` lies below this position. A hold may have delayed the trim. */
+  #searchedTo: Position = 0;
   /** Checkpoints below this position cannot be found, because the file is damaged there. */
   #readableFrom: Position = 0;
   /** Caches replacedBy(), which may read many entries, by the position of the checkpoint record. */
@@ -98,7 +100,8 @@ export class HistoryTrimmer {
       const replaced = yield* this.#replacedBy(checkpoint);
       const unpinnedTo = isForced ? 0 : checkpoint.covered;
       if (!isNewest && isTooLong(replaced)) continue;
-      const end = yield* firstRawEntry(client, trimMark, replaced, true);
+      const end = yield* firstRawEntry(client, this.#searchedTo, replaced, true);
+      this.#searchedTo = Math.max(this.#searchedTo, end);
       this.stoppedAt = end < replaced ? end : -1;
       // Record the cause BEFORE the trim, which a feed in another thread may notice at once.
       if (isShort && end > trimMark) client.memory.usage.droppedTo(end);
