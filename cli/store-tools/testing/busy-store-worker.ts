@@ -24,9 +24,9 @@ async function writeSteps(): Promise<void> {
   });
 
   while (!isStopped) {
-    const endMs = performance.now() + CYCLE_MS;
     for (let i = 0; i < BALLAST_KEYS; i++) await ballast.set(i, PADDING);
     await ballast.clear();
+    const endMs = performance.now() + CYCLE_MS;
     while (!isStopped && performance.now() < endMs) {
       const acknowledged = await tango.transact(() => {
         const next = (step.get() ?? 0) + 1;
