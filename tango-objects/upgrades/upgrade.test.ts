@@ -137,7 +137,9 @@ test('a runner whose session has expired cannot complete its step', async () => 
     // The step swallows the error that reports the expiry, so later changes are accepted again.
     await counter.add(1).catch(() => {});
   };
-  assert.is(await codeOf(() => tango.upgrade({ step1: stalling })), 'ERR_SESSION_EXPIRED');
+  const { code, message } = await errorOf(tango.upgrade({ step1: stalling }));
+  assert.is(code, 'ERR_SESSION_EXPIRED');
+  assert.match(message, 'during an upgrade');
   await tango.upgrade({ step1: pushing(1) });
   assert.equal([...(await tango.list('runs'))], [1]);
 });
@@ -195,13 +197,14 @@ test('the first call adopts the count of an earlier format', async () => {
     await (await writer.hiddenObject(TangoRegister, UPGRADES_NAME)).set({ begun: 2, completed });
     if (completed === 2)
       await (await logs.openWithThreads({ directory, readOnly: true })).upgrade({ b, a });
-    assert.is(await codeOf(() => writer.upgrade({ b })), 'ERR_OLD_VERSION');
     const other = await logs.attach(writer);
-    const codes = await Promise.all([
-      codeOf(writer.upgrade({ a, b })),
-      codeOf(other.upgrade({ c, b })),
-    ]);
-    assert.is(codes.filter((code) => code === 'ERR_INVALID_ARGUMENT').length, 1);
+    assert.is(await codeOf(() => writer.upgrade({ b })), 'ERR_OLD_VERSION');
+    // The writer adopts the count just before the other client does.
+    const { transactions } = viewsOf(other);
+    const inBackground = transactions.inBackground.bind(transactions);
+    transactions.inBackground = (body, ended) =>
+      void writer.upgrade({ a, b }).then(() => inBackground(body, ended), ended);
+    assert.is(await codeOf(() => other.upgrade({ c, b })), 'ERR_INVALID_ARGUMENT');
     assert.is(await codeOf(() => writer.upgrade({ b, a, c })), 'ERR_INVALID_ARGUMENT');
     assert.equal([...(await writer.list('runs'))], completed === 2 ? [] : [2]);
     await logs.close();

@@ -133,6 +133,9 @@ inLongRun(test)(
   async () => {
     const tango = await logs.openWithThreads({ ...(await newStore()), compaction: false });
     const map = await tango.map('map');
+    // These changes store no option, but give the file the space that the fast path needs.
+    for (const name of ['b', 'c']) await tango.counter(name);
+    await until('the space', () => viewsOf(tango).client.fileSpace.isAmple());
     const position = await tango.sync();
     map.setSync('a', 2);
     const entry = await tango.log.read(position);

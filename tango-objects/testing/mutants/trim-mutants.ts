@@ -84,6 +84,6 @@ export const TRIM_MUTANTS: readonly Mutant[] = [
     what: 'a vacuum reissues the token of a released lock',
     file: 'tango-objects/lock/lock-queues',
     edits: [[', ...this.#idle.values())', ')']],
-    seenBy: ['cli/store-tools/stored-terms', 'tokens still increase'],
+    seenBy: ['tango-objects/testing/sessions/released-locks', 'after a vacuum'],
   },
 ];
