@@ -1,6 +1,6 @@
 /** A failed job stays until the program removes it, or its `keepMs` ends. */
 
-import { subscribe } from 'node:diagnostics_channel';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import * as assert from 'uvu/assert';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../shared-memory/testing/fixtures.ts';
@@ -14,7 +14,9 @@ import { Jobs, THREAD } from './testing/table-driver.ts';
 
 const logs = new OpenedLogs();
 const test = logs.suite('failed jobs');
-subscribe('tangolog:job-failed', () => {});
+const ignore = (): void => {};
+test.before(() => subscribe('tangolog:job-failed', ignore));
+test.after(() => void unsubscribe('tangolog:job-failed', ignore));
 
 /** The ways in which a job fails, each with its current code and the codes of earlier formats. */
 const FAILURES: [codes: number[], fail: (jobs: Jobs, code: number) => unknown[]][] = [
