@@ -90,8 +90,9 @@ class Run {
     await this.#restart();
     this.#expected = new Map([['after', 0]]);
     deepEqual(await this.#read(), this.#expected);
-    // Compaction may trim these entries, so they need not be rejected.
     await this.#write(random.pick(['append', 'appendMany'] as const));
+    // Automatic trims stop at these entries.
+    await this.#peers[0].run(async ({ tango }) => tango.forget(await tango.checkpoint()));
     await this.#call(this.#peers[0], 'emptyAndSet', this.scenario.load, 'clear');
     await Promise.all(this.#peers.map((peer) => peer.closeLog()));
   }
