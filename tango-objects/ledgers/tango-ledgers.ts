@@ -19,6 +19,7 @@ import { isSliceOver } from '../../runtime/log/tick-slices.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
+import { CONDITION_KEYS, CONDITION_OF } from '../../runtime/objects/base/replicated-object.ts';
 import { checkCalls } from '../../runtime/objects/base/signatures.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
@@ -92,6 +93,11 @@ type EntryNumber = number | undefined;
 
 /** The conflict key for the list of ledgers. The conflict key of a ledger is its number. */
 const LIST_KEY = 'ledgers';
+
+/** The conflict key of the changes after which a ledger rejects appends. */
+function fenceKey(ledger: number): string {
+  return `fence ${ledger}`;
+}
 const ENTRIES_MAX = 2 ** 32 - 1;
 /** The value of ReplicatedObject.writer in a read-only view, such as a view in a snapshot. */
 const NO_WRITER = 0;
@@ -247,14 +253,17 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * the same result. Resolves to the number of the last entry, or -1 if the ledger is empty.
    */
   seal(ledger: number): Promise<number> {
-    return this.change<EntryNumber>([SEAL, ledger], [ledger]).then((last) =>
+    return this.change<EntryNumber>([SEAL, ledger], [ledger, fenceKey(ledger)]).then((last) =>
       this.#entryOrThrow(ledger, last),
     );
   }
 
   /** Seals a ledger, blocks until that is in the log, and returns its last entry number. See {@link seal}. */
   sealSync(ledger: number): number {
-    return this.#entryOrThrow(ledger, this.changeSync<EntryNumber>([SEAL, ledger], [ledger]));
+    return this.#entryOrThrow(
+      ledger,
+      this.changeSync<EntryNumber>([SEAL, ledger], [ledger, fenceKey(ledger)]),
+    );
   }
 
   /**
@@ -262,12 +271,12 @@ export class TangoLedgers extends SlicedObject<Operation> {
    * concurrent call deleted it first.
    */
   delete(ledger: number): Promise<boolean> {
-    return this.change<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
+    return this.change<boolean>([DELETE, ledger], [ledger, LIST_KEY, fenceKey(ledger)]);
   }
 
   /** Deletes a ledger and blocks until the change is in the log. See {@link delete}. */
   deleteSync(ledger: number): boolean {
-    return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST_KEY]);
+    return this.changeSync<boolean>([DELETE, ledger], [ledger, LIST_KEY, fenceKey(ledger)]);
   }
 
   protected override check(operation: Operation): void {
@@ -279,6 +288,16 @@ export class TangoLedgers extends SlicedObject<Operation> {
       throw sealedError(this.name, operation[1]);
     const bytes = operation[3];
     if (!types.isUint8Array(bytes)) throw invalid('bytes', bytes, 'a Uint8Array');
+  }
+
+  /** @internal */
+  protected override [CONDITION_OF](operation: Operation): Operation | undefined {
+    return operation[0] === APPEND ? operation : undefined;
+  }
+
+  /** @internal */
+  protected override [CONDITION_KEYS](operation: Operation): readonly unknown[] {
+    return [fenceKey(operation[1])];
   }
 
   protected override hasEffect(operation: Operation): boolean {

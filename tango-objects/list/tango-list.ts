@@ -6,6 +6,7 @@ import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import { ANY_LENGTH, OperationTable } from '../../runtime/objects/base/operation-table.ts';
 import { HIDES_POSITIONS } from '../../runtime/objects/base/player.ts';
+import { CONDITION_KEYS, CONDITION_OF } from '../../runtime/objects/base/replicated-object.ts';
 import { checkCalls, iterating } from '../../runtime/objects/base/signatures.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
@@ -297,6 +298,16 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
   protected override check(operation: Operation<T>): void {
     if (operation[0] === APPEND || operation[0] === CLEAR) return;
     checkInteger('index', operation[1], 0, Number.MAX_SAFE_INTEGER);
+  }
+
+  /** @internal */
+  protected override [CONDITION_OF](operation: Operation<T>): Operation<T> | undefined {
+    return operation[0] === APPEND || operation[0] === CLEAR ? undefined : operation;
+  }
+
+  /** @internal Whether an index is in bounds depends on the length. */
+  protected override [CONDITION_KEYS](): readonly unknown[] {
+    return [END];
   }
 
   protected override hasEffect(operation: Operation<T>): boolean {

@@ -21,6 +21,15 @@ export const TOUCH = 9;
 export const EXPIRE = 10;
 export const CLEAR_RANGE = 11;
 
+/** The operations that are appended only if they take effect. EXPIRE is too, but always in a transaction. */
+export const CONDITIONAL: ReadonlySet<number> = new Set([
+  SET_IF_ABSENT,
+  SET_IF_ABSENT_UNTIL,
+  SET_IF_VERSION,
+  SET_IF_VERSION_UNTIL,
+  TOUCH,
+]);
+
 /** The maximum array length of each operation. */
 export const MAP_OPERATIONS = new OperationTable('map', {
   [SET]: 3,

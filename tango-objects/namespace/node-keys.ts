@@ -92,6 +92,31 @@ export function* readKeys(
   }
 }
 
+/**
+ * Returns the keys that determine whether the operation is rejected. Sequential creates under one parent do not
+ * conflict, unless one is rejected, which may be because its name is taken.
+ */
+export function conditionKeys(operation: Operation, isRejected: () => boolean): string[] {
+  const keys: string[] = [];
+  for (const change of nodeOperationsOf(operation) ?? []) {
+    const [kind, path] = change;
+    if (kind === CREATE) keys.push(...existenceKeys(parentOf(path), isUnknown));
+    if (kind === CREATE && change[4]) {
+      if (isRejected()) keys.push(namesKey(parentOf(path)));
+      continue;
+    }
+    keys.push(...existenceKeys(path, isUnknown));
+    if (kind === CREATE || kind === ADVANCE) continue;
+    if (change[kind === SET ? 3 : 2] !== ANY_VERSION) keys.push(nodeKey(path));
+    if (kind === DELETE) keys.push(namesKey(path));
+  }
+  return keys;
+}
+
+function isUnknown(): boolean {
+  return false;
+}
+
 /** Yields the keys that determine whether a node exists. */
 export function* existenceKeys(
   path: string,

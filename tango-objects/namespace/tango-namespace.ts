@@ -7,6 +7,7 @@ import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
 import type { ApplyContext } from '../../runtime/objects/base/player.ts';
+import { CONDITION_KEYS, CONDITION_OF } from '../../runtime/objects/base/replicated-object.ts';
 import { checkCalls } from '../../runtime/objects/base/signatures.ts';
 import { SlicedObject } from '../../runtime/objects/base/sliced-object.ts';
 import {
@@ -25,6 +26,7 @@ import { ANY_GENERATION, type SessionId } from '../../runtime/objects/sessions/o
 import type { SessionHolder, Sessions } from '../../runtime/objects/sessions/sessions.ts';
 import { EndedSessions } from '../base/ended-sessions.ts';
 import type { PlayUntil } from '../base/playback-waiters.ts';
+import { roundTrip } from '../base/same-value.ts';
 import { frozenState, stateRestorer } from '../base/state-slices.ts';
 import { freezeOrCopy } from '../base/stored-value.ts';
 import {
@@ -37,6 +39,7 @@ import {
   setOperation,
 } from './node-changes.ts';
 import {
+  conditionKeys,
   existenceKeys,
   namesKey,
   nodeKey,
@@ -399,6 +402,17 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
     // remove it from #ended (its thread is dead).
     if (!isHolding && this.#ended.has(session) !== isDead) return;
     await this.change([END_SESSION, session, isDead], [], ANY_GENERATION);
+  }
+
+  /** @internal The test of a multi encodes its data, which the caller may have modified by then. */
+  protected override [CONDITION_OF](operation: Operation): Operation | undefined {
+    if (operation[0] === END_SESSION) return undefined;
+    return operation[0] === MULTI ? (roundTrip(operation) as Operation) : operation;
+  }
+
+  /** @internal */
+  protected override [CONDITION_KEYS](operation: Operation): readonly unknown[] {
+    return conditionKeys(operation, () => !this.hasEffect(operation));
   }
 
   protected override hasEffect(operation: Operation): boolean {
