@@ -27,7 +27,7 @@ import { isSliceOver } from './log/tick-slices.ts';
 /** The options of {@link SharedLog.entries}. */
 export interface EntriesOptions {
   /**
-   * The first position to read, inclusive.
+   * The first position to read, inclusive. It is checked like {@link ChangesOptions.from}.
    * @default The oldest position that has not been trimmed.
    */
   readonly from?: Position | undefined;
@@ -73,6 +73,7 @@ export function readEntries(
     streams === undefined ? new LogSource(context, from) : new StreamSource(context, streams, from);
   const bounds: FeedBounds = {
     to: live ? undefined : (to ?? Number.POSITIVE_INFINITY),
+    from: from === undefined ? undefined : { position: from, index: 0 },
     isDurableOnly: live,
     signal,
     checkOpen: context.checkOpen,
@@ -109,7 +110,7 @@ class LogSource implements FeedSource<DataEntry> {
       const position = this.#next;
       const entry = readComplete(client, position) ?? (await run(readPosition(client, position)));
       if (entry.kind === 'trimmed') checkNotPrefixTrimmed(client, position, 'the log');
-      this.#next++;
+      this.#next = client.after(position);
       // System entries, such as checkpoints of the stream state, are internal to the log.
       if (entry.kind === 'data' && entry.system === undefined) return entry;
       if (isSliceOver()) await yieldToEventLoop();

@@ -2,13 +2,16 @@
 
 import { checkInteger, checkKeys, checkSignal, invalid } from '../common/arguments.ts';
 import { checkPartial } from '../common/partial.ts';
-import { withUnknownOutcome } from '../common/tango-error.ts';
+import { TangoError, withUnknownOutcome } from '../common/tango-error.ts';
 import { inRootContext } from '../shared-memory/real-time.ts';
 import type { EtcdOptions } from './cluster/etcd/etcd-options.ts';
 import { unlessAborted } from './log/abort.ts';
 import type { OpenState } from './log/open-state.ts';
 import type { Procedure } from './log/procedure.ts';
+import { SKIPPED_MIN } from './log/skipped-positions.ts';
+import { firstRawEntry } from './objects/trims/appended-entries.ts';
 import { recordLossInMemory } from './objects/trims/lost-changes.ts';
+import { FORGET_ALL } from './objects/trims/vacuum.ts';
 import type { Views } from './objects/views.ts';
 import type { BackupOptions } from './options/call-options.ts';
 import { checkDirectory, type OpenOptions } from './options/open-options.ts';
@@ -96,12 +99,30 @@ export class LogCopies {
         // Read what other processes have written AFTER they have been locked out.
         views.syncStore();
         await this.#storeOptions();
+        await this.#trimSkipped();
         return await migrate(this.#log, options, etcd);
       } catch (error) {
         await backend.cancelMigration();
         throw error;
       }
     });
+  }
+
+  /** Trims the positions that a restored store has skipped. A log in etcd needs memory for each position. */
+  async #trimSkipped(): Promise<void> {
+    const { views, run } = this.#on;
+    const { client } = this.#log;
+    const tail = client.tail();
+    if (tail - client.memory.sequencer.trimMark() < SKIPPED_MIN) return;
+    await views.sync();
+    const { historyBytes, compaction } = views.retention.inherited;
+    const isRetained = Boolean(historyBytes) || compaction === false;
+    if (!isRetained && (await run(firstRawEntry(client, 0, tail))) === tail)
+      return void (await views.vacuum());
+    const text =
+      'a restored store can move to etcd only without its history and its entries from log.append';
+    const remedy = `to discard them, open it without \`etcd\`, and call ${FORGET_ALL} and tango.vacuum()`;
+    throw new TangoError('ERR_LOG_FULL', `${text}; ${remedy}`);
   }
 
   /** A damaged directory or a full log must not prevent the copy. */

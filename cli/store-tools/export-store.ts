@@ -121,9 +121,10 @@ function exportTo(
       stored: snapshot.storedOptions,
     };
     const notes = new Set<string>();
+    const [{ position }, locks] = [snapshot, snapshot.named().find(isLockTable)];
     const lines = map
       ? recordLines(tango, objects, map, notes, missing)
-      : exportLines({ source: snapshot, objects, sizes, onSkipped });
+      : exportLines({ source: snapshot, objects, sizes, position, locks, onSkipped });
     let [written, chunk, last] = [0, '', ''];
     for await (const line of lines) {
       // Flush BEFORE concatenating: two lines together may exceed the maximum string length.

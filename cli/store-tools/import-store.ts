@@ -8,6 +8,7 @@ import type { ReportProgress } from '../../common/text/progress.ts';
 import { UPGRADES_NAME } from '../../runtime/objects/base/object-type.ts';
 import { CHANGE_BYTES_MAX } from '../../runtime/objects/values/value-limits.ts';
 import { AS_TOOL, type OpenOptions } from '../../runtime/options/open-options.ts';
+import { markDirectoryAsCopy } from '../../runtime/store/restored-store.ts';
 import { UNIT_BYTES_MAX } from '../../shared-memory/unit-memory.ts';
 import {
   EXPIRED,
@@ -112,9 +113,13 @@ async function writeObjects(
     durability: 'later',
     compaction,
   };
-  await using tango = await open(options).catch((error) => {
+  const empty = await open(options).catch((error) => {
     throw sizes === undefined ? error : lineError(number, error as Error);
   });
+  await empty.close();
+  // The objects get their versions above every position that the exported log may have reached.
+  markDirectoryAsCopy(directory, marks.originMs);
+  await using tango = await open(options);
   const mayExceed = logBytes !== undefined && chosen === undefined && marks.isFromTangolog;
   // Reading the limit starts to measure the objects periodically.
   const dataBytesMax = mayExceed ? tango.stats().memory.limit : Infinity;

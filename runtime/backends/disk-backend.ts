@@ -50,8 +50,9 @@ export async function openDisk(directory: string, given: OpenOptions): Promise<B
 
 /**
  * Like openDisk(), for a store that is opened only to be migrated to etcd. The log gets no journal, so the
- * store stays unchanged if the migration fails. Resolves to undefined if `needsMigration` returns false once
- * the directory is locked. With `processes: true`, it waits for another process that is migrating the store.
+ * store stays unchanged if the migration fails, unless its skipped positions have to be trimmed first.
+ * Resolves to undefined if `needsMigration` returns false once the directory is locked. With
+ * `processes: true`, it waits for another process that is migrating the store.
  */
 export async function openDiskToMigrate(
   directory: string,
@@ -71,7 +72,11 @@ export async function openDiskToMigrate(
       throw error;
     },
   );
-  return closeOnError(store, () => new StoreReaderBackend(store, store.optionsFor(given)));
+  return closeOnError(
+    store,
+    () =>
+      new (store.mayHaveSkipped ? DiskBackend : StoreReaderBackend)(store, store.optionsFor(given)),
+  );
 }
 
 /** Returns the backend that `create` returns. Closes the store if `create` throws. */

@@ -77,13 +77,18 @@ export class AppendLimit {
    * against the limit. Returns true if #start has moved.
    */
   #skipTrimmed(): boolean {
+    const { sequencer } = this.#client.memory;
     const [reader, before, tail] = [
       new PositionReader(this.#client),
       this.#start,
       this.#client.tail(),
     ];
     try {
-      for (; this.#start < tail; this.#start++) {
+      for (
+        ;
+        this.#start < tail;
+        this.#start = Math.max(this.#client.after(this.#start), sequencer.trimMark())
+      ) {
         const found = reader.at(this.#start);
         if (found !== 'trimmed' && found !== 'junk') break;
       }

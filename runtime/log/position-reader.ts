@@ -134,12 +134,14 @@ const POSITIONS_PER_SLICE = 4096;
 export function* countTrimmed(client: LogAccess, from: Position, to: Position, into?: Range[]) {
   const reader = new PositionReader(client);
   let count = 0;
-  for (let position = to - 1; position >= from; position--) {
+  for (let position = to - 1; position >= from; position = client.before(position)) {
     if ((to - position) % POSITIONS_PER_SLICE === 0) yield* pause(0);
     if (!isTrimmed(reader, position)) continue;
-    count++;
-    if (into?.at(-1)?.[0] === position + 1) into.at(-1)![0]--;
-    else into?.push([position, position + 1]);
+    const end = position + 1;
+    if (position < client.memory.sequencer.trimMark()) position = from;
+    count += end - position;
+    if (into?.at(-1)?.[0] === end) into.at(-1)![0] = position;
+    else into?.push([position, end]);
   }
   return count;
 }

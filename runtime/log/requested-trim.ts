@@ -51,7 +51,11 @@ export function* trimBelow(
   let isDamaged = false;
   // Reject a prefix with changes of objects. Running threads have already applied those changes, but the
   // next process to open the log could not rebuild the objects.
-  for (let at = sequencer.trimMark(); at < position; at++) {
+  for (
+    let at = sequencer.trimMark();
+    at < position;
+    at = Math.max(client.after(at), sequencer.trimMark())
+  ) {
     if (!checkIfReadable(client, at)) isDamaged = true;
     if (at % POSITIONS_PER_SLICE === 0) yield* pause(0);
   }

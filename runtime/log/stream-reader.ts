@@ -300,7 +300,11 @@ export class StreamReader {
    * its backpointers into #pointers, and returns the position. Returns -1 if there is no such entry.
    */
   *#scanDown(lowest: Position, found: Position[], slice: TimeSlice): Procedure<Position> {
-    for (let position = lowest - 1; position > this.#known; position--) {
+    for (
+      let position = lowest - 1;
+      position > this.#known;
+      position = this.#client.before(position)
+    ) {
       if (slice.isOver()) yield* slice.next();
       const result = yield* this.#load(position);
       if (result === 'trimmed') return -1;

@@ -35,14 +35,15 @@ export function beginAppends(
   const startedMs = now?.() ?? 0;
   writeOpened(writer, { ...contents, window: junk }, first);
   const openedMs = now?.() ?? 0;
+  const marks = new HeaderMarks(file, shape.id).load();
+  if (marks.get(Mark.ORIGIN) > 0) writeMark(file, Mark.ORIGIN, 0);
   // Upgrade AFTER the opening batch, so that a store whose disk is too full for that batch keeps its format.
   // Every version can read the batch. Upgrade BEFORE any append.
   upgradeFormat(file);
   if (now !== undefined)
     memory.journalStats[JournalStat.LAST_MS] = Math.min(openedMs - startedMs, now() - openedMs);
   // The process that has missed a batch no longer has the store open.
-  if (new HeaderMarks(file, shape.id).load().get(Mark.MISSING) > 0)
-    writeMark(file, Mark.MISSING, 0);
+  if (marks.get(Mark.MISSING) > 0) writeMark(file, Mark.MISSING, 0);
   memory.storeProgress?.raiseDurableBatch(contents.end.number + 1);
   memory.journalStats[JournalStat.FILE_BYTES] = file.size();
   memory.sequencer.raiseGrantLimit(memory.sequencer.tail() + first);
@@ -67,7 +68,7 @@ function writeOpened(
 ): void {
   const batch = new BatchWriter(BATCH_HEADER_BYTES + RUN_BYTES);
   batch.begin(BATCH_HEADER_BYTES + RUN_BYTES);
-  for (let i = 0; i < window; i++) batch.addAbsent(Absent.JUNK);
+  if (window > 0) batch.addAbsent(Absent.JUNK, window);
   const head = { trimMark: end.trimMark, threads, window: first, hasNoTrims: !mayHaveTrims };
   writer.write(batch, head);
 }

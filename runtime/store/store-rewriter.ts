@@ -39,9 +39,7 @@ export class StoreRewriter implements StoreVisitor {
   }
 
   absent(position: number, count: number, what: Absent): void {
-    for (let at = position; at < position + count; at++) {
-      this.#add(at, () => this.#batch.addAbsent(what));
-    }
+    if (count > 0) this.#add(position, () => this.#batch.addAbsent(what, count));
   }
 
   trimmed(position: number): void {
@@ -57,6 +55,7 @@ export class StoreRewriter implements StoreVisitor {
   /** Writes the final batch, and the durable mark without a sync. Call it AFTER the last record. */
   end({ end, threads, window }: StoreContents): void {
     const writer = this.#writerAt(end.mark);
+    if (this.#batch.isLong) this.#write(writer);
     this.#write(writer, { threads, window });
     writeMark(this.#to.file, Mark.DURABLE, writer.end.number);
   }

@@ -1,7 +1,9 @@
 /** Generates the lines of `tangolog export` and `tango.export()` (docs/operations/store-tools.md). */
+
 import { show } from '../../common/arguments.ts';
 import { TangoError } from '../../common/tango-error.ts';
 import type { NamedObject } from '../../runtime/objects/hosting/directory.ts';
+import { LockTable } from '../lock/lock-table.ts';
 import type { Fields, ObjectSource } from './class-lines.ts';
 import { classOfObject } from './classes.ts';
 import { type ExportedSizes, headerLine, trailerLine } from './export-marks.ts';
@@ -11,7 +13,10 @@ export interface ExportPlan {
   readonly source: ObjectSource;
   readonly objects: readonly NamedObject[];
   /** The log's sizes and stored options. They are written to the header. */
-  readonly sizes: ExportedSizes;
+  readonly sizes: Omit<ExportedSizes, 'issued'>;
+  /** The position of the source, and its table of locks if it has one. */
+  readonly position: number;
+  readonly locks: NamedObject | undefined;
   /**
    * If given, an object that cannot be exported (ERR_UNSUPPORTED) is skipped and reported to this callback.
    * Otherwise exportLines() throws the error.
@@ -24,7 +29,8 @@ export interface ExportPlan {
  * with a line break. An empty object gets one line with only its name and class.
  */
 export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
-  yield formatLine(headerLine(plan.sizes));
+  const issued = Math.max(plan.position, await highestToken(plan));
+  yield formatLine(headerLine({ ...plan.sizes, issued }));
   let count = 0;
   for (const object of plan.objects) {
     const lines = await classOfObject(object)
@@ -44,6 +50,13 @@ export async function* exportLines(plan: ExportPlan): AsyncGenerator<string> {
     count += Math.max(1, elements);
   }
   yield formatLine(trailerLine(count));
+}
+
+/** Locks are not exported, so a table that cannot be read must not prevent the export. */
+async function highestToken({ source, locks }: ExportPlan): Promise<number> {
+  if (locks === undefined) return 0;
+  const table = source.replayed(LockTable, locks.name);
+  return table.then(({ object }) => object.highestToken()).catch(() => 0);
 }
 
 function elementLine({ name, type, codec }: NamedObject, fields: Fields): string {

@@ -7,7 +7,7 @@ import { formatLine, parseLine } from './json-lines.ts';
 const marks = suite('export-marks');
 
 const SIZES = { entryBytesMax: 4096, storageUnits: 2, replicas: 2, backpointers: 4 };
-const FIRST = formatLine(headerLine({ ...SIZES, logBytes: 262_144, stored: {} }));
+const FIRST = formatLine(headerLine({ ...SIZES, logBytes: 262_144, stored: {}, issued: 0 }));
 const [A, B, C] = ['a', 'b', 'c'].map((value) => formatLine({ object: 'm', class: 'list', value }));
 const LAST = formatLine(trailerLine(3));
 

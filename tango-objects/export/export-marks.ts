@@ -5,6 +5,7 @@
  */
 
 import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
+import { EPOCH_MS, MARGIN, originOf } from '../../runtime/log/skipped-positions.ts';
 import type { StoredOptions } from '../../runtime/objects/base/directory-operations.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
@@ -19,6 +20,8 @@ const SIZES = ['entryBytesMax', 'storageUnits', 'replicas', 'backpointers'] as c
 /** `logBytes` is Infinity for a log without a limit. */
 export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]> & {
   readonly stored: StoredOptions;
+  /** A number that no position or fencing token of the log exceeds. */
+  readonly issued: number;
 };
 
 /**
@@ -26,7 +29,7 @@ export type ExportedSizes = Pick<LogSizes, 'logBytes' | (typeof SIZES)[number]> 
  * so an import treats that value as no limit. `hasLimit` indicates a real limit of exactly that size.
  */
 export function headerLine(sizes: ExportedSizes): Fields {
-  const { logBytes, stored } = sizes;
+  const { logBytes, stored, issued } = sizes;
   return {
     tangolog: FORMAT,
     ...(Number.isFinite(logBytes) && { logBytes }),
@@ -34,6 +37,8 @@ export function headerLine(sizes: ExportedSizes): Fields {
     ...Object.fromEntries(SIZES.map((name) => [name, sizes[name]])),
     ...(stored.historyBytes !== undefined && { historyBytes: stored.historyBytes }),
     ...(stored.compaction === false && { compaction: false }),
+    // Few logs are ahead of the default, so equal data usually gives equal exports.
+    ...(originOf(issued) < EPOCH_MS && { origin: originOf(issued + MARGIN) }),
   };
 }
 
@@ -58,6 +63,8 @@ export class ExportMarks {
   isFromTangolog = false;
   /** The stored options of the first header that has any. */
   stored: StoredOptions | undefined;
+  /** The lowest origin of the headers so far. See runtime/log/skipped-positions.ts. */
+  originMs = EPOCH_MS;
 
   /**
    * Records a header or a trailer. Returns a header's size options for open(), and `{}` for a trailer.
@@ -78,8 +85,14 @@ export class ExportMarks {
       this.#declaredLines += countOf(fields, 'lines');
       return {};
     }
-    checkFields(fields, [], ['logBytes', ...SIZES, 'hasLimit', 'historyBytes', 'compaction']);
-    const { hasLimit, logBytes, historyBytes, compaction, ...sizes } = fields;
+    checkFields(
+      fields,
+      [],
+      ['logBytes', ...SIZES, 'hasLimit', 'historyBytes', 'compaction', 'origin'],
+    );
+    const { hasLimit, logBytes, historyBytes, compaction, origin, ...sizes } = fields;
+    if (origin !== undefined)
+      this.originMs = Math.min(this.originMs, countOf(fields, 'origin') || 1);
     if (compaction !== undefined && compaction !== false)
       throw new LineError('"compaction" must be false');
     if (historyBytes !== undefined && historyBytes !== Infinity) countOf(fields, 'historyBytes');

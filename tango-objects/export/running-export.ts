@@ -11,6 +11,7 @@ import type { NewObject, ObjectType } from '../../runtime/objects/base/object-ty
 import type { Retention } from '../../runtime/objects/compaction/retention.ts';
 import { Copies, type ListedObject } from '../../runtime/objects/history/copies.ts';
 import type { HistoryContext } from '../../runtime/objects/history/history.ts';
+import { LockTable } from '../lock/lock-table.ts';
 import { isLockTable } from '../monitoring/object-info.ts';
 import type { ObjectSource } from './class-lines.ts';
 import { classOfObject, isKnownClass } from './classes.ts';
@@ -24,19 +25,30 @@ export async function* exportOpenLog(
 ): AsyncGenerator<string> {
   await context.sync();
   const copies = new Copies(context, {
-    typeOf: (object) => classOfObject(object).type,
+    typeOf: (object) => (isLockTable(object) ? LockTable : classOfObject(object).type),
     hasValues: true,
   });
-  const objects = await copies.follow((all) => selectObjects(all, names));
+  const copied = await copies.follow((all) => [
+    ...selectObjects(all, names),
+    ...all.filter(isLockTable),
+  ]);
+  const [objects, locks] = [copied.filter((one) => !isLockTable(one)), copied.find(isLockTable)];
+  const { position } = context.playback;
   // Wait until the copied changes are durable. If the disk is full or has failed, export them anyway.
-  await context.run(untilDurableOrRejected(context.client, context.playback.position));
+  await context.run(untilDurableOrRejected(context.client, position));
   const { memory } = context.client;
   const sizes = {
     ...memory.sizes,
     logBytes: memory.usage.limit(),
     stored: context.retention.inherited,
   };
-  for await (const line of exportLines({ source: sourceOf(copies, objects), objects, sizes })) {
+  for await (const line of exportLines({
+    source: sourceOf(copies, copied),
+    objects,
+    sizes,
+    position,
+    locks,
+  })) {
     yield line;
     if (isSliceOver()) await yieldToEventLoop();
   }

@@ -60,12 +60,14 @@ interface LockQueue {
 interface Released {
   readonly floor: number;
   readonly idle: readonly (readonly [lock: string, token: number])[];
+  /** The position of the last raise(), if any. */
+  readonly raisedAt?: number;
 }
 
 /**
  * A request in a checkpoint, which lists requests in the order in which they were made. `token` is the
  * lock's last token. `own` is the request's own token, or 0 if the request waits. `permits` and `own` are
- * omitted if there is one permit.
+ * omitted if there is one permit, unless the lock's token has been raised above `own`.
  */
 type SavedRequest = readonly [
   lock: string,
@@ -77,7 +79,7 @@ type SavedRequest = readonly [
 ];
 
 export const SAVED_REQUEST_LENGTH = 6;
-export const RELEASED_FIELDS = ['floor', 'idle'];
+export const RELEASED_FIELDS = ['floor', 'idle', 'raisedAt'];
 
 export class LockQueues {
   readonly #nodes = new KeyedMap<string, QueueNode>();
@@ -87,6 +89,8 @@ export class LockQueues {
   /** The last tokens of released locks, in order of release. */
   #idle = new Map<string, number>();
   #floor = 0;
+  /** The position of the last raise(). Read-only outside this class. */
+  raisedAt = 0;
 
   /** Returns the names of the locks that are held. */
   held(): Iterable<string> {
@@ -247,15 +251,38 @@ export class LockQueues {
     return hadAny;
   }
 
+  /**
+   * Raises all later tokens by the number of positions since the last call. A restored store has skipped a
+   * position for each token that its source may have issued (protocol.md#skipped-positions).
+   */
+  raise(position: number): void {
+    const distance = position - this.raisedAt;
+    this.raisedAt = position;
+    this.#floor += distance;
+    for (const [lock, token] of this.#idle) this.#idle.set(lock, token + distance);
+    for (const lock of [...this.held()]) {
+      const queue = this.#queues.get(lock) as LockQueue;
+      this.#queues.set(lock, { ...queue, token: queue.token + distance });
+    }
+  }
+
+  /** Returns a number that no token so far exceeds. */
+  highestToken(): number {
+    const held = Iterator.from(this.held()).map((lock) => this.lastToken(lock));
+    return held.reduce((a, b) => Math.max(a, b), Math.max(this.#floor, ...this.#idle.values()));
+  }
+
   tryOut(): Undo {
     const undos = [this.#nodes.tryOut(), this.#queues.tryOut()];
     const [sessions, idle, floor] = [new Map(this.#sessions), new Map(this.#idle), this.#floor];
+    const { raisedAt } = this;
     return nestable(
       () => {
         for (const undo of undos) undo();
         this.#sessions = sessions;
         this.#idle = idle;
         this.#floor = floor;
+        this.raisedAt = raisedAt;
       },
       () => {
         for (const undo of undos) undo.keep?.();
@@ -265,7 +292,12 @@ export class LockQueues {
 
   /** Captures the state for a checkpoint: the `ended` sessions, the released locks, then all requests. */
   freeze(ended: readonly SessionId[]): FrozenState {
-    const released: Released = { floor: this.#floor, idle: [...this.#idle] };
+    const { raisedAt } = this;
+    const released: Released = {
+      floor: this.#floor,
+      idle: [...this.#idle],
+      ...(raisedAt > 0 && { raisedAt }),
+    };
     return frozenState(
       [ended, released],
       savedRequests(this.#nodes.cursor(), this.#queues.cursor()),
@@ -285,7 +317,8 @@ export class LockQueues {
     return stateRestorer('locks', 2, take, (ended: SessionId[], released: Released) => {
       checkStoredArray('state', 'locks', ended);
       checkStoredFields('state', 'locks', released, RELEASED_FIELDS);
-      const { floor, idle } = released;
+      const { floor, idle, raisedAt = 0 } = released;
+      this.raisedAt = raisedAt;
       this.#floor = floor;
       this.#idle = new Map(idle);
       end(ended);
@@ -329,6 +362,6 @@ function* savedRequests(
     while (!tokens.has(lock) && queues.advance(BEFORE_ALL_DEADLINES))
       tokens.set(queues.key, queues.value.token);
     const saved = [lock, tokens.get(lock) as number, session, number] as const;
-    yield permits === 1 ? saved : [...saved, permits, own];
+    yield permits === 1 && (own === 0 || own === saved[1]) ? saved : [...saved, permits, own];
   }
 }

@@ -12,6 +12,7 @@ import { TangoError, withUnknownOutcome } from '../../common/tango-error.ts';
 import { unlessAborted } from '../../runtime/log/abort.ts';
 import type { Durability } from '../../runtime/log/durability.ts';
 import { beginWait } from '../../runtime/log/endless-waits.ts';
+import { SKIPPED_MIN } from '../../runtime/log/skipped-positions.ts';
 import { timeSliced } from '../../runtime/log/time-slices.ts';
 import type { ObjectBinding } from '../../runtime/objects/base/object-binding.ts';
 import type { FrozenState, Restoring } from '../../runtime/objects/base/object-state.ts';
@@ -50,8 +51,8 @@ const GIVE_UP = 2;
 export const END_SESSION = 3;
 const FORGET_RELEASED = 4;
 const OPERATIONS = new OperationTable('locks', {
-  [REQUEST]: 5,
-  [TRY]: 5,
+  [REQUEST]: 6,
+  [TRY]: 6,
   [GIVE_UP]: 5,
   [END_SESSION]: 4,
   [FORGET_RELEASED]: 1,
@@ -60,13 +61,14 @@ const OPERATIONS = new OperationTable('locks', {
 type RequestKind = typeof REQUEST | typeof TRY | typeof GIVE_UP;
 
 type Operation =
-  /** `permits` is omitted if it is 1. */
+  /** `permits` may be omitted if it is 1. `tail` is present in the first requests of a restored store. */
   | readonly [
       kind: RequestKind,
       session: SessionId,
       request: number,
       lock: string,
       permits?: number,
+      tail?: number,
     ]
   /** Removes an ended session's requests for these locks. `isDead` means that its thread has exited. */
   | readonly [typeof END_SESSION, session: SessionId, isDead: boolean, locks: readonly string[]]
@@ -79,10 +81,6 @@ export interface LockSettings {
 }
 
 type OwnRequest = Request & LockSettings;
-
-function operationOf(kind: RequestKind, { session, number, lock, permits }: Request): Operation {
-  return permits === 1 ? [kind, session, number, lock] : [kind, session, number, lock, permits];
-}
 
 /** Converts a stored operation into the form that change feeds report. */
 export function describeOperation(operation: unknown): unknown {
@@ -146,6 +144,10 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     this.#openLocks.set(name, new WeakRef(part));
     this.#finalizer.register(part, name);
     return part;
+  }
+
+  highestToken(): number {
+    return this.query(() => this.#queues.highestToken());
   }
 
   /** Returns the names of the locks that are held. */
@@ -267,7 +269,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
       else for (const lock of locks) this.#wakeHolders(lock);
       return true;
     }
-    const [kind, session, number, lock, permits = 1] = operation;
+    const [kind, session, number, lock, permits = 1, tail = 0] = operation;
     const request = { session, number, lock, permits };
     if (position !== SPECULATIVE_POSITION) this.#committed(kind, request);
     if (kind === GIVE_UP) {
@@ -279,6 +281,7 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     if (this.#ended.has(session)) return EXPIRED;
     if (!this.#queues.allowsPermits(lock, permits)) return PERMITS_MISMATCH;
     if (kind === TRY && !this.#queues.isFree(lock)) return NOT_GRANTED;
+    if (this.#mustRaise(tail)) this.#queues.raise(tail);
     this.#queues.add(request);
     this.#sessions?.watch(this);
     return this.#queues.tokenOf(request) ?? NOT_GRANTED;
@@ -339,14 +342,29 @@ export class LockTable extends SlicedObject<Operation> implements SessionHolder 
     }
   }
 
+  /** Whether the log may have skipped positions since the tokens were last raised. */
+  #mustRaise(tail: number): boolean {
+    return tail - this.#queues.raisedAt >= SKIPPED_MIN;
+  }
+
+  /** Returns an operation and its keys. An operation that raises the tokens changes every lock. */
+  #changeOf(kind: RequestKind, { session, number, lock, permits }: Request): [Operation, string[]] {
+    const tail = kind === GIVE_UP ? 0 : (this.#binding.tail?.() ?? 0);
+    if (this.#mustRaise(tail)) return [[kind, session, number, lock, permits, tail], []];
+    return [
+      permits === 1 ? [kind, session, number, lock] : [kind, session, number, lock, permits],
+      [lock],
+    ];
+  }
+
   /** Appends a request's operation. The default is the session's current generation. */
   #send<R>(kind: RequestKind, request: OwnRequest, generation?: number): Promise<R> {
-    const change = () => this.change<R>(operationOf(kind, request), [request.lock], generation);
+    const change = () => this.change<R>(...this.#changeOf(kind, request), generation);
     return this.#binding.withDurability(request.durability, change);
   }
 
   #sendSync<R>(kind: RequestKind, request: OwnRequest, generation?: number): R {
-    const change = () => this.changeSync<R>(operationOf(kind, request), [request.lock], generation);
+    const change = () => this.changeSync<R>(...this.#changeOf(kind, request), generation);
     return this.#binding.withDurability(request.durability, change);
   }
 

@@ -1,5 +1,7 @@
 /** Writes the new store of a recovery. Every entry retains its position, and lost positions are junk. */
+
 import { TangoError } from '../../../common/tango-error.ts';
+import { SKIPPED_MIN } from '../../../runtime/log/skipped-positions.ts';
 import {
   CHECKPOINTS_ID,
   DIRECTORY_ID,
@@ -68,22 +70,22 @@ export class NewStore {
           if (entry === undefined || position < this.next) return;
           if (interims && (interims.has(position) || entry.streams.includes(CHECKPOINTS_ID)))
             return;
-          this.#fill(position, Absent.JUNK);
+          this.fill(position, Absent.JUNK);
           // The new trim mark is lower if objects refer to older values. Other entries stay trimmed.
           if (position < log.trimMark && entry.kind !== layout.EntryKind.OBJECTS)
-            this.#fill(position + 1, Absent.TRIMMED);
+            this.fill(position + 1, Absent.TRIMMED);
           else this.#rewriter.entry(this.next++, from, at, bytes);
         },
         absent: (position, count, what) => {
-          this.#fill(position, Absent.JUNK);
-          this.#fill(position + count, what);
+          this.fill(position, Absent.JUNK);
+          this.fill(position + count, what);
         },
         trimmed: (position) => {
           if (position >= this.#trimMark && position < this.next) this.#rewriter.trimmed(position);
         },
       });
     }
-    this.#fill(end, Absent.JUNK);
+    this.fill(end, Absent.JUNK);
   }
 
   /**
@@ -126,9 +128,11 @@ export class NewStore {
     });
   }
 
-  #fill(end: number, what: Absent): void {
+  /** Writes the positions below `end`. So many lost positions must have included skipped ones. */
+  fill(end: number, what: Absent): void {
     if (end <= this.next) return;
-    this.#rewriter.absent(this.next, end - this.next, what);
+    const count = end - this.next;
+    this.#rewriter.absent(this.next, count, count < SKIPPED_MIN ? what : Absent.SKIPPED);
     this.next = end;
   }
 

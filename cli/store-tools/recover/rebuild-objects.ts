@@ -1,4 +1,5 @@
 /** Rebuilds the states of all objects from a damaged log, and determines what each of them has lost. */
+import { EPOCH_MS, lineAt, SKIPPED_MIN } from '../../../runtime/log/skipped-positions.ts';
 import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { EncodedState, encodeFrozen } from '../../../runtime/objects/base/object-state.ts';
 import { containerName } from '../../../runtime/objects/base/object-type.ts';
@@ -23,7 +24,7 @@ import { type Change, SurvivingChanges } from './surviving-changes.ts';
 const LOCKS_NAME = containerName(LockTable);
 const FOUND_PREFIX = 'lost+found-';
 /** Leaves half of the safe integers for later fencing tokens. */
-const TOKEN_FLOOR_MAX = 2 ** 52;
+const TOKEN_FLOOR_MAX = 2 ** 50;
 
 export class RebuiltObjects {
   /** The states for the checkpoint of the new store. It is empty if the log has no objects. */
@@ -159,7 +160,8 @@ export class RebuiltObjects {
 
   /**
    * Replaces the locks if their changes may be lost. A token is at most the number of earlier requests, and
-   * an entry has at most BATCH_RECORDS_MAX of them, so no token has reached the new floor.
+   * an entry has at most BATCH_RECORDS_MAX of them, so no token has reached the new floor. A restored store
+   * has too many positions for that bound, but it also limits the rate of requests (LockQueues.raise()).
    */
   #protectTokens(): void {
     const index = this.reports.findIndex(({ name }) => name === LOCKS_NAME);
@@ -172,8 +174,10 @@ export class RebuiltObjects {
         LockTable.typeName,
         this.#next + 1,
       ));
-    this.tokensAbove = Math.min(TOKEN_FLOOR_MAX, this.#next * BATCH_RECORDS_MAX);
-    const slices = [[], { floor: this.tokensAbove, idle: [] }];
+    const raised = this.#next < SKIPPED_MIN ? 0 : this.#next + lineAt(EPOCH_MS);
+    this.tokensAbove = Math.min(TOKEN_FLOOR_MAX, this.#next * BATCH_RECORDS_MAX) + raised;
+    const raisedAt = raised > 0 && { raisedAt: this.#next };
+    const slices = [[], { floor: this.tokensAbove, idle: [], ...raisedAt }];
     this.#setState(id, encodeFrozen({ slices }, 'the locks'));
   }
 

@@ -6,6 +6,7 @@
  * The new store has the surviving entries at their positions. If entries are lost, it ends with a new
  * checkpoint, because its objects could not be played from the old checkpoints and the entries.
  */
+
 import { randomInt } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import {
@@ -15,11 +16,12 @@ import {
 } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { type OpenFile, writeFully } from '../../../runtime/store/files/file-system.ts';
 import type { TolerantFile } from '../../../runtime/store/files/tolerant-file.ts';
-import { BATCH_HEADER_BYTES, BatchReader } from '../../../runtime/store/format/batch.ts';
+import { Absent, BATCH_HEADER_BYTES, BatchReader } from '../../../runtime/store/format/batch.ts';
 import { HeaderMarks, Mark } from '../../../runtime/store/format/header-marks.ts';
 import type { FileShape } from '../../../runtime/store/format/segment-index.ts';
 import { SEGMENTS_MIN, segmentOffset } from '../../../runtime/store/format/segments.ts';
 import { encodeShape, ID_END, SHAPE_BYTES } from '../../../runtime/store/format/store-shape.ts';
+import { markAsCopy, storedOrigin } from '../../../runtime/store/restored-store.ts';
 import { EntryKind } from '../../../shared-memory/entry-layout.ts';
 import { findBatches, type LocatedBatch } from './find-batches.ts';
 import { findFlippedBit, UNAMBIGUOUS_BYTES_MAX } from './flipped-bit.ts';
@@ -86,9 +88,12 @@ export function salvage(source: TolerantFile, target: OpenFile, options: Salvage
   const shape = { ...found, id: randomInt(ID_END) };
   writeFully(target, encodeShape(shape), 0);
   const store = new NewStore({ file: target, shape }, trimMark);
-  store.copy(log, next, rebuilt?.interims);
+  store.copy(log, log.end + window, rebuilt?.interims);
+  store.fill(next, Absent.SKIPPED);
   if (rebuilt?.objects.states.size) store.appendCheckpoint(rebuilt.objects);
   store.end(threads);
+  const originMs = headerLost ? undefined : storedOrigin(source);
+  if (originMs !== undefined) markAsCopy(target, originMs);
 
   const gaps = log.gaps.filter(
     ({ positions: { start, end } }) => end > log.trimMark || start >= log.trimMark,

@@ -93,9 +93,9 @@ export interface ObjectChange<O = unknown> {
    * increases the counter for sequential children of the node `advance` to at least `created`. Your own class
    * reports what `apply()` received, unless it defines {@link ObjectType.describe}.
    *
-   * A change without effect, such as the deletion of an absent key, is normally not appended and so not
-   * reported. It may still be reported if it shares an entry with other changes, or if it lost its effect
-   * because another thread's change came first.
+   * A conditional change, such as `setIfAbsent`, is reported only if it took effect. A change that is
+   * harmless to repeat, such as the deletion of an absent key, may be reported without effect. See
+   * docs/reference/objects.md#changes-without-effect.
    */
   readonly operation: O;
   /** The keys that the operation changes. An empty array means the whole object. */
@@ -112,7 +112,8 @@ export interface ChangesOptions {
   readonly objects?: readonly string[];
   /**
    * Where the feed starts, inclusive: a position, or a change within an entry. To resume after a change,
-   * pass `{ position, index: index + 1 }`.
+   * pass `{ position, index: index + 1 }`. The feed fails with `ERR_UNWRITTEN` if the position is beyond the
+   * tail, and with `ERR_TRIMMED` if this store was restored from a backup or an export that lacks it.
    * @default The tail of the log at the time of the call.
    */
   readonly from?: Position | ChangePlace | undefined;
@@ -124,15 +125,15 @@ export interface ChangesOptions {
    */
   readonly to?: Position | undefined;
   /**
-   * Whether the feed reports {@link Tango.drop}, as the operation `{ drop: true }` without keys. A copy that
-   * follows the feed needs this, because a later object with the same name starts empty.
-   * @default false
+   * Whether the feed reports {@link Tango.drop}, as the operation `{ drop: true }` without keys. A later
+   * object with the same name starts empty.
+   * @default true
    */
   readonly drops?: boolean | undefined;
   /**
    * Whether the feed reports {@link Tango.rename}, under the new name, as `{ renamedFrom: oldName }` without
-   * keys. A copy needs this, because the object has contents. See docs/guides/history.md#maintaining-a-copy.
-   * @default false
+   * keys. The object may have contents. See docs/guides/history.md#maintaining-a-copy.
+   * @default true
    */
   readonly renames?: boolean | undefined;
   /** Aborting this signal ends the feed with `ERR_ABORTED`. */
@@ -163,7 +164,7 @@ export function readChanges(
   checkDefined(options, 'objects', 'to follow all objects');
   const { client, openState } = context;
   context.syncStore();
-  const { from = client.tail(), to, objects, drops = false, renames = false } = options;
+  const { from = client.tail(), to, objects, drops = true, renames = true } = options;
   if (typeof drops !== 'boolean') throw invalid('drops', drops, 'true or false');
   if (typeof renames !== 'boolean') throw invalid('renames', renames, 'true or false');
   if (to !== undefined) checkPosition(to, 'to');
@@ -172,7 +173,14 @@ export function readChanges(
   const createdAt = client.tail();
   const signal = checkSignal(options.signal);
   const place = checkPlace(from);
-  const bounds = { to, isDurableOnly: true, signal, checkOpen: () => openState.check() };
+  const checkOpen = (): void => openState.check();
+  const bounds = {
+    from: options.from === undefined ? undefined : place,
+    to,
+    isDurableOnly: true,
+    signal,
+    checkOpen,
+  };
   return feedIterable(client, bounds, place.position, () => {
     const filter = names && new NameFilter(context.directory, names, place.position, createdAt);
     return new ChangeSource(context, place, filter, { drops, renames });
@@ -407,7 +415,7 @@ class CommittedEntries {
       if (position >= limit) return undefined;
       const batch = yield* this.#loader.load(position, this.#streams);
       const records = typeof batch === 'string' ? [] : yield* this.#committed(batch);
-      this.#position = position + 1;
+      this.#position = this.#client.after(position);
       if (records.length > 0) return { position, records };
       if (timeSlice.isOver()) yield* timeSlice.next();
     }

@@ -24,6 +24,7 @@ import { checkpointsInLog } from '../playback/checkpoints-in-log.ts';
 import { Playback } from '../playback/playback.ts';
 import { EntryLoader, isTrimmedError, trimmedError } from '../records/entry-loader.ts';
 import {
+  checkNotSkipped,
   checkPosition,
   type LogClient,
   type Pin,
@@ -86,6 +87,7 @@ export class Snapshot implements ObjectsAt {
     checkPosition(position);
     context.syncStore();
     if (position > context.client.tail()) throw unwrittenError(position);
+    checkNotSkipped(context.client, position);
     const { object, player } = detachedObject(Directory, DIRECTORY_ID, 'the directory');
     const snapshot = new Snapshot(context, position, object);
     try {

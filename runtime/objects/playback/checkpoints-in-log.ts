@@ -145,7 +145,11 @@ function* scanForCheckpoints(
   const table = new CheckpointTable();
   const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
   let lowest: Position = 0;
-  for (let position = Math.min(end, client.tail()) - 1; position >= lowest; position--) {
+  for (
+    let position = Math.min(end, client.tail()) - 1;
+    position >= lowest;
+    position = client.before(position)
+  ) {
     if (timeSlice.isOver()) yield* timeSlice.next();
     const index = yield* indexAt(loader, position);
     if (index === undefined) continue;

@@ -90,7 +90,11 @@ export class EntryLoader {
         if (batch === undefined) break;
         loaded.push({ position, batch });
         records += typeof batch === 'string' ? 1 : batch.records.length;
-        position = sequencer.nextCandidate(streams, position + 1, limit);
+        position = sequencer.nextCandidate(
+          streams,
+          batch === 'nothing' ? client.after(position) : position + 1,
+          limit,
+        );
       }
       return loaded;
     } finally {

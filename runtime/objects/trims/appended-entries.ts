@@ -32,7 +32,12 @@ export function* firstRawEntry(
     }
   };
   const searchEnd = Math.min(end, usage.appendedEnd());
-  for (let position = Math.max(from, sequencer.trimMark()); position < searchEnd; position++) {
+  const untrimmed = (position: Position): Position => Math.max(position, sequencer.trimMark());
+  for (
+    let position = untrimmed(from);
+    position < searchEnd;
+    position = untrimmed(client.after(position))
+  ) {
     if (timeSlice.isOver()) yield* timeSlice.next();
     let found = isRaw(position);
     if (found === 'undecided') {

@@ -50,7 +50,11 @@ function* cutsCheckpoint(client: LogClient, end: Position): Procedure<boolean> {
   if (newest === undefined || end <= newest.limit) return false;
   if (end > newest.covered) return true;
   const timeSlice = new TimeSlice(client.context, TimeSlice.SHORT_STEPS);
-  for (let position = client.tail() - 1; position >= newest.covered; position--) {
+  for (
+    let position = client.tail() - 1;
+    position >= newest.covered;
+    position = client.before(position)
+  ) {
     if (timeSlice.isOver()) yield* timeSlice.next();
     const batch = yield* loader.load(position);
     if (typeof batch === 'string') continue;

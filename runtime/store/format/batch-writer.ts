@@ -1,4 +1,5 @@
 /** Encodes batches in the layout that batch.ts defines. */
+import { assert } from '../../../shared-memory/assert.ts';
 import { payloadOffset } from '../../../shared-memory/entry-layout.ts';
 import { type EntryHeader, stageHeader } from '../../../shared-memory/entry-writer.ts';
 import {
@@ -13,12 +14,14 @@ import {
   BATCH_HEADER_BYTES,
   type BatchHead,
   BYTES,
+  COUNT_SHIFT,
   EARLIER,
   END_MARK_BYTES,
   FIRST,
   HAS_NO_TRIMS,
   HEADER_CHECKSUM,
   headerChecksum,
+  IS_LONG,
   IS_RUN,
   IS_TRIM_FORCED,
   NUMBER,
@@ -42,6 +45,7 @@ export class BatchWriter {
   #positions = 0;
   /** The code of the last record if it is a run that addAbsent() can extend, and 0 otherwise. */
   #run: Absent | 0 = 0;
+  #runCount = 0;
 
   constructor(bytesMax: number) {
     const buffer = new ArrayBuffer(alignUp(bytesMax, LONG_BYTES) + END_MARK_BYTES);
@@ -67,6 +71,11 @@ export class BatchWriter {
 
   get bytes(): number {
     return this.#end;
+  }
+
+  /** Whether the header has no space for a grant window, or for `unsynced`. */
+  get isLong(): boolean {
+    return this.#positions >= 2 ** 32;
   }
 
   get isFull(): boolean {
@@ -114,15 +123,14 @@ export class BatchWriter {
     this.#positions--;
   }
 
-  /** Adds one position without an entry, or returns false if it does not fit. */
-  addAbsent(what: Absent): boolean {
-    if (this.#run !== what) {
-      if (this.isFull) return false;
-      this.#addRun(0, what);
-      this.#run = what;
-    }
-    this.#words[(this.#end - RUN_BYTES) / WORD_BYTES]++;
-    this.#positions++;
+  /** Adds positions without an entry, or returns false if they do not fit. */
+  addAbsent(what: Absent, count = 1): boolean {
+    if (this.#run === what) this.#end -= RUN_BYTES;
+    else if (this.isFull) return false;
+    else this.#runCount = 0;
+    this.#addRun((this.#runCount += count), what);
+    this.#run = what;
+    this.#positions += count;
     return true;
   }
 
@@ -154,6 +162,10 @@ export class BatchWriter {
       ((head.unsynced ?? 0) << UNSYNCED_SHIFT) |
       (head.isTrimForced ? IS_TRIM_FORCED : 0) |
       (head.hasNoTrims ? HAS_NO_TRIMS : 0);
+    if (this.isLong) {
+      assert(head.window === 0 && !head.unsynced, 'only a closed store skips positions');
+      words[WINDOW] |= IS_LONG | highWord(this.#positions);
+    }
     words[HEADER_CHECKSUM] = headerChecksum(words, 0, store, fileOffset);
     if (!hasEndMark) return this.#bytes.subarray(0, this.#end);
     words[this.#end / WORD_BYTES] = words[HEADER_CHECKSUM];
@@ -167,7 +179,7 @@ export class BatchWriter {
 
   #addRun(count: number, what: Absent | typeof EARLIER): void {
     this.#words[this.#end / WORD_BYTES] = count;
-    this.#words[this.#end / WORD_BYTES + 1] = IS_RUN | what;
+    this.#words[this.#end / WORD_BYTES + 1] = IS_RUN | (highWord(count) << COUNT_SHIFT) | what;
     this.#end += RUN_BYTES;
   }
 }

@@ -3,8 +3,9 @@
  * (docs/reference/format.md#marks). They lie outside the segments, so damage to the last batches does not
  * destroy them.
  *
- *  464 +---------------------------------------------------------------+
- *      | EXEMPT_PAGE: number (64 bit), CRC-32                          |
+ *  452 +---------------------------------------------------------------+
+ *      | ORIGIN: number (64 bit), CRC-32                               |
+ *  464 | EXEMPT_PAGE: number (64 bit), CRC-32                          |
  *  476 | DURABLE: number (64 bit), CRC-32                              |
  *  488 | MISSING: number (64 bit), CRC-32                              |
  *  500 | FAILED_SYNCS: number (64 bit), CRC-32                         |
@@ -20,6 +21,8 @@ import { isFull, type OpenFile, type ReadableFile, writeFully } from '../files/f
 
 /** The file offsets of the marks. */
 export const Mark = {
+  /** Set in a backup that has not been opened for writing. See originOf() in log/skipped-positions.ts. */
+  ORIGIN: 452,
   /** The number of the lock page whose users write without the system's lock (processes/page-lock.ts). */
   EXEMPT_PAGE: 464,
   /** The number of a batch that has been durable. It never decreases. */
@@ -105,7 +108,7 @@ export function writeMark(file: OpenFile, mark: Mark, number: number): boolean {
 
 /** Restores the padding of a header block that has been read into `block`. */
 export function eraseMarks(block: Buffer): void {
-  block.fill(PADDING, Mark.EXEMPT_PAGE, SECTOR_BYTES);
+  block.fill(PADDING, Mark.ORIGIN, SECTOR_BYTES);
 }
 
 /** Returns undefined if the mark is torn or damaged. */

@@ -7,7 +7,7 @@
  *    8 | checksum of the rest of the block                             |
  *   12 | format number                                                 |
  *   16 | the shape as JSON, padded with newlines                       |
- *      | bytes 476 to 511 of the padding hold marks (header-marks.ts)  |
+ *      | bytes 452 to 511 of the padding hold marks (header-marks.ts)  |
  * 4096 +---------------------------------------------------------------+
  *
  * Every future format keeps this block, so that a newer store can be distinguished from a damaged one.

@@ -1,4 +1,5 @@
 /** `tangolog restore`: joins the files of an incremental backup into a store. */
+
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { randomBelow } from '../../../common/random.ts';
@@ -19,6 +20,7 @@ import {
   hasStore,
   waitForDirectory,
 } from '../locks/store-directory.ts';
+import { markAsCopy, originOfCopy } from '../restored-store.ts';
 import { withoutSync } from '../store-copy.ts';
 import { StoreRewriter } from '../store-rewriter.ts';
 import type { StepHeader } from './backup-file.ts';
@@ -133,4 +135,5 @@ async function writeStore(folder: BackupFolder, { step, chain }: State, file: Op
   const text = `the backup has changed during the restore: folder=${folder.path}; try again`;
   if (mark !== end) throw new TangoError('ERR_CORRUPT', text);
   rewriter.end({ ...NO_CONTENTS, end: { ...NO_CONTENTS.end, mark }, threads });
+  markAsCopy(file, originOfCopy(end, step.time));
 }

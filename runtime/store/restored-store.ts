@@ -1,0 +1,60 @@
+/**
+ * Marks a store as a copy, and makes the copy skip positions when it is first opened for writing. See
+ * log/skipped-positions.ts.
+ */
+import { lineAt, MARGIN, originOf } from '../log/skipped-positions.ts';
+import { DiskFolder } from './files/disk-folder.ts';
+import { type OpenFile, type ReadableFile, STORE_NAME } from './files/file-system.ts';
+import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './format/batch.ts';
+import { BatchWriter } from './format/batch-writer.ts';
+import { HeaderMarks, Mark, writeMark } from './format/header-marks.ts';
+import { SegmentWriter } from './format/segment-writer.ts';
+import type { StoreFile } from './format/store-file.ts';
+import { type StoreContents, syncRecovered } from './format/store-scanner.ts';
+import { directoryError } from './locks/store-directory.ts';
+
+/** Returns undefined unless the store is a copy that has not been opened for writing. */
+export function storedOrigin(file: ReadableFile): number | undefined {
+  return new HeaderMarks(file, 0).load().get(Mark.ORIGIN) || undefined;
+}
+
+/** Returns the origin for a copy of a log whose tail was `end` at the time `atMs`, by default now. */
+export function originOfCopy(end: number, atMs?: number): number {
+  return originOf(end + MARGIN, atMs);
+}
+
+/** Marks a store that is not in use, without a sync. Throws ENOSPC. */
+export function markAsCopy(file: OpenFile, originMs: number): void {
+  if (!writeMark(file, Mark.ORIGIN, originMs))
+    throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' });
+}
+
+/** Like markAsCopy(), for the store in a directory, and with a sync. Throws ERR_DISK_FULL. */
+export function markDirectoryAsCopy(directory: string, originMs: number): void {
+  const file = new DiskFolder(directory).open(STORE_NAME)!;
+  try {
+    markAsCopy(file, originMs);
+    file.sync();
+  } catch (error) {
+    throw directoryError(directory, error);
+  } finally {
+    file.close();
+  }
+}
+
+/**
+ * Appends the skipped positions, durably. The mark remains until beginAppends(), so if the open fails or the
+ * process dies, the next open skips the positions of the time in between.
+ */
+export function skipPositions(
+  { file, shape }: StoreFile,
+  { end, threads, mayHaveTrims }: StoreContents,
+  originMs: number,
+): void {
+  syncRecovered(file, shape, end);
+  const batch = new BatchWriter(BATCH_HEADER_BYTES + RUN_BYTES);
+  batch.begin(BATCH_HEADER_BYTES + RUN_BYTES);
+  batch.addAbsent(Absent.SKIPPED, Math.max(MARGIN, lineAt(originMs) - end.mark));
+  const head = { trimMark: end.trimMark, threads, window: 0, hasNoTrims: !mayHaveTrims };
+  new SegmentWriter(file, shape, end).write(batch, head);
+}
