@@ -10,7 +10,7 @@ import type { RangeOptions } from '../collections/key-range.ts';
  * - `{ set: key, value }`: A key was set. `expiresAt` is present if the entry has a deadline, and is
  *   comparable with `Date.now()`. If the map has a codec, `value` is the encoded bytes.
  * - `{ set: key, value, ifAbsent: true }` and `{ set: key, value, ifVersion }`: A call of `setIfAbsent` or
- *   `setIfVersion`. If it reached the log, it is reported whether or not its condition held.
+ *   `setIfVersion`. It is reported only if its condition held.
  * - `{ touch: key, expiresAt }`: An entry got a new deadline.
  * - `{ delete: key }`: A key was deleted. `expired: true` is present if the entry expired.
  * - `{ clear: true }`: All keys were deleted.
@@ -41,14 +41,13 @@ export type SetChange<T = unknown> =
 
 /**
  * An operation on a register, as {@link Tango.changes} reports it. `expected` is present for
- * `compareAndSet`, which is reported if it reached the log, whether or not the comparison succeeded.
+ * `compareAndSet`, which is reported only if the comparison succeeded.
  */
 export type RegisterChange<T = unknown> =
   { readonly set: T } | { readonly set: T; readonly expected: T | undefined };
 
 /**
  * An operation on a list, as {@link Tango.changes} reports it. `set`, `insert` and `delete` hold the index.
- * An operation that reached the log is reported even if it had no effect because its index was out of bounds.
  */
 export type ListChange<T = unknown> =
   | { readonly append: readonly T[] }

@@ -116,7 +116,7 @@ export interface NodeContext {
 
 /**
  * Converts a stored operation into the form that change feeds report. It describes the change as it was
- * requested, even if the change was rejected.
+ * requested.
  *
  *   { create, data, ephemeralOwner?, sequential? }
  *   { set, data, version? }

@@ -56,9 +56,15 @@ async function step(tango: Tango, model: Map<string, Entries>, random: Random): 
     if (choice === 10) await map.clear().then(() => entries.clear());
     else if (choice === 11) equal(await map.delete(key), entries.delete(key));
     else if (choice === 12) {
-      // Both calls reach the log, although at most the first has an effect.
       await Promise.all([map.setIfAbsent(key, value), map.setIfAbsent(key, 'second')]);
       if (!entries.has(key)) entries.set(key, value);
+    } else if (choice === 13) {
+      const version = map.versionOf(key);
+      await Promise.all([value, 'second'].map((one) => map.setIfVersion(key, one, version)));
+      entries.set(key, value);
+    } else if (choice === 14) {
+      equal(await map.touch(key, 1), entries.delete(key));
+      await until('the key has expired', () => !map.has(key));
     } else await map.set(key, value).then(() => entries.set(key, value));
   }
 }

@@ -159,7 +159,11 @@ jobs operation 39: 8
 jobs operation 40: 6
 jobs operation 41: 2
 jobs operation 42: 2
+locks operation 0: 6
+locks operation 1: 6
 locks operation 4: 1
+locks state fields: floor idle raisedAt
+store record kinds: 1 2 3 5 4
 upgrades state fields: begun completed names
 directory create fields: name type refers streams
 directory options fields: options

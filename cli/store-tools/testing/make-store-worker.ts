@@ -7,8 +7,10 @@
  *
  *   node dist/cli/store-tools/testing/make-store-worker.js DIR
  */
+
 import { spawnSync } from 'node:child_process';
 import { TimeSlice } from '../../../runtime/log/time-slices.ts';
+import { markDirectoryAsCopy, originOfCopy } from '../../../runtime/store/restored-store.ts';
 import { TangoRegister } from '../../../tango-objects/register/tango-register.ts';
 import { attach, open, type Tango } from '../../../tango-objects/tango.ts';
 
@@ -240,6 +242,8 @@ const [, , directory, number] = process.argv;
 if (number !== undefined) void runProcess(directory, Number(number));
 else {
   for (const run of RUNS.keys()) {
+    // The last run skips positions, like a restored store.
+    if (run === RUNS.length - 1) markDirectoryAsCopy(directory, originOfCopy(0));
     const args = [import.meta.filename, directory, `${run}`];
     spawnSync(process.execPath, args, { stdio: 'inherit' });
   }

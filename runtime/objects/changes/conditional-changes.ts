@@ -7,7 +7,7 @@
  *   entry:  COMMIT(reads: a c d; a)   LINKED(b)   LINKED(d)
  *
  * If the sequencer can rule out a conflict, the entry has plain updates instead. After a conflict, the
- * conditions are tested again. For the cost, see `tangolog bench conditions`.
+ * conditions are tested again.
  */
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';

@@ -23,7 +23,7 @@ async function trim(tango: Tango): Promise<void> {
   await tango.forget(await tango.checkpoint());
 }
 
-test('reports the renames of the objects that it follows, and only with the option', async () => {
+test('reports the renames of the objects that it follows, unless `renames` is false', async () => {
   const tango = await logs.open();
   const [old, next] = [await tango.counter('name'), await tango.counter('next')];
   await tango.counter('other');
@@ -41,16 +41,16 @@ test('reports the renames of the objects that it follows, and only with the opti
     'name 2',
   ];
   const objects = ['name'];
-  deepEqual(await updatesOf(tango, { from, renames: true }), all);
-  deepEqual(await updatesOf(tango, { from, renames: true, objects }), all.toSpliced(1, 1));
-  deepEqual(await updatesOf(tango, { from, drops: true, objects }), all.slice(3));
+  deepEqual(await updatesOf(tango, { from }), all);
+  deepEqual(await updatesOf(tango, { from, objects }), all.toSpliced(1, 1));
+  deepEqual(await updatesOf(tango, { from, renames: false, objects }), all.slice(3));
   throws(() => tango.changes({ renames: 1 as never }), { code: 'ERR_INVALID_ARGUMENT' });
 });
 
 test('a rename wakes a waiting feed', async () => {
   const tango = await logs.open();
   await (await tango.map('next')).set('key', 1);
-  const feed = tango.changes({ objects: ['name'], renames: true })[Symbol.asyncIterator]();
+  const feed = tango.changes({ objects: ['name'] })[Symbol.asyncIterator]();
   const first = feed.next();
   await (await logs.attach(tango)).rename('next', 'name');
   deepEqual((await within(TIMEOUT_MS, 'the rename', first)).value.updates, [
@@ -66,10 +66,10 @@ test('omits rejected renames, and resumes between the renames of one entry', asy
   const pairs = ['a taken', 'a b', 'a c', 'b c'].map((pair) => pair.split(' '));
   await Promise.allSettled(pairs.map(([from, to]) => tango.rename(from, to)));
   const both = ['b {"renamedFrom":"a"}', 'c {"renamedFrom":"b"}'];
-  deepEqual(await updatesOf(tango, { from, renames: true }), both);
-  for await (const { position, index } of tango.changes({ from, renames: true })) {
+  deepEqual(await updatesOf(tango, { from }), both);
+  for await (const { position, index } of tango.changes({ from })) {
     const next = { position, index: index + 1 };
-    deepEqual(await updatesOf(tango, { from: next, renames: true }), both.slice(1));
+    deepEqual(await updatesOf(tango, { from: next }), both.slice(1));
     break;
   }
 });
@@ -82,16 +82,16 @@ test('fails if a trim removed a rename that it would report, and only then', asy
   await tango.rename('next', 'name');
   await trim(tango);
   for (const filter of [{ objects: ['name'] }, { objects: ['next'] }, {}]) {
-    equal(await codeOf(updatesOf(tango, { from, ...filter, renames: true })), 'ERR_TRIMMED');
-    deepEqual(await updatesOf(tango, { from, ...filter }), []);
+    equal(await codeOf(updatesOf(tango, { from, ...filter })), 'ERR_TRIMMED');
+    deepEqual(await updatesOf(tango, { from, ...filter, renames: false }), []);
   }
-  deepEqual(await updatesOf(tango, { from, objects: ['renamed earlier'], renames: true }), []);
+  deepEqual(await updatesOf(tango, { from, objects: ['renamed earlier'] }), []);
 });
 
 test('fails if the directory has forgotten a rename in the entry that it is delivering', async () => {
   const tango = await logs.open();
   for (const name of ['a', 'b']) await tango.map(name);
-  const feed = tango.changes({ renames: true })[Symbol.asyncIterator]();
+  const feed = tango.changes()[Symbol.asyncIterator]();
   const before = await tango.sync();
   await Promise.all([tango.rename('a', 'c'), tango.rename('b', 'd')]);
   equal(await tango.sync(), before + 1, 'both renames are in one entry');
@@ -135,7 +135,7 @@ test('fails if a forgotten drop or rename has ended one of its names, and only t
     await (isDropped ? tango.drop('name') : tango.rename('name', 'other'));
     await forgetNames(tango);
     equal(await codeOf(updatesOf(tango, { from, objects: ['name'] })), 'ERR_TRIMMED');
-    deepEqual(await updatesOf(tango, { from, objects: ['quiet'] }), ['quiet 1']);
+    deepEqual(await updatesOf(tango, { from, objects: ['quiet'], renames: false }), ['quiet 1']);
   }
 });
 

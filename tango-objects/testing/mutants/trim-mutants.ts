@@ -83,7 +83,7 @@ export const TRIM_MUTANTS: readonly Mutant[] = [
   {
     what: 'a vacuum reissues the token of a released lock',
     file: 'tango-objects/lock/lock-queues',
-    edits: [[', ...this.#idle.values())', ')']],
+    edits: [['this.#floor = Math.max(this.#floor, ...this.#idle.values());', '']],
     seenBy: ['tango-objects/testing/sessions/released-locks', 'after a vacuum'],
   },
 ];

@@ -20,6 +20,7 @@ const RARE_EVENTS = [
   'client killed with a group in flight',
   'trim with a group in flight',
   'commit aborted',
+  'condition tested again',
   'commit validated above its snapshot',
   'decided in the slow path',
   'large change',
