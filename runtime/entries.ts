@@ -27,7 +27,8 @@ import { isSliceOver } from './log/tick-slices.ts';
 /** The options of {@link SharedLog.entries}. */
 export interface EntriesOptions {
   /**
-   * The first position to read, inclusive. It is checked like {@link ChangesOptions.from}.
+   * The first position to read, inclusive. It is checked like {@link ChangesOptions.from}, except that an
+   * iteration without `live` may start beyond the tail.
    * @default The oldest position that has not been trimmed.
    */
   readonly from?: Position | undefined;
@@ -71,14 +72,15 @@ export function readEntries(
   const signal = checkSignal(options.signal);
   const newSource = (): FeedSource<DataEntry> =>
     streams === undefined ? new LogSource(context, from) : new StreamSource(context, streams, from);
+  const { client } = context;
+  const isChecked = from !== undefined && (live || from <= client.tail());
   const bounds: FeedBounds = {
     to: live ? undefined : (to ?? Number.POSITIVE_INFINITY),
-    from: from === undefined ? undefined : { position: from, index: 0 },
+    from: isChecked ? { position: from, index: 0 } : undefined,
     isDurableOnly: live,
     signal,
     checkOpen: context.checkOpen,
   };
-  const { client } = context;
   return feedIterable(client, bounds, from ?? client.memory.sequencer.trimMark(), newSource);
 }
 

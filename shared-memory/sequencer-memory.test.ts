@@ -48,11 +48,12 @@ sequencer('serves no thread in fresh memory', () => {
 sequencer('grants one position after the other, however large they are', () => {
   const memory = fresh();
   const headers = new Int32Array(0);
-  for (const large of [2 ** 30, 2 ** 31, 2 ** 32, 3 * 2 ** 30, 2 ** 40]) {
+  for (const large of [2 ** 30, 2 ** 31, 3 * 2 ** 30, 2 ** 32, 2 ** 40]) {
     memory.setTail(large - 3);
     for (let position = large - 3; position < large + 3; position++) {
       assert.ok(memory.isTail(position));
       assert.is(memory.tail(), position);
+      assert.not(memory.isTail(position - 2 ** 32));
       assert.is(memory.grantNext([], 0, headers), position);
     }
   }

@@ -24,8 +24,11 @@ async function restored(backup: string, ...args: string[]) {
   const { code, out, err } = await run('restore', backup, directory, ...args);
   assert.equal([code, err], [0, '']);
   assert.is((await run('verify', directory)).code, 0);
+  await using reader = await open({ directory, readOnly: true });
+  const end = await reader.sync();
+  await reader.close();
   await using tango = await open({ directory });
-  const { kind } = await tango.log.read(tango.stats().log.tail - 1);
+  const { kind } = await tango.log.read(end - 1);
   return { out, n: (await tango.map('map')).get('n'), kind };
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { mock } from 'node:test';
-import { MARGIN } from '../../runtime/log/skipped-positions.ts';
+import { MARGIN } from '../../common/position-line.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { restore } from '../../runtime/store/incremental/restore.ts';
 import { inLongRun } from '../../shared-memory/testing/amounts.ts';

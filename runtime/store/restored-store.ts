@@ -2,7 +2,8 @@
  * Marks a store as a copy, and makes the copy skip positions when it is first opened for writing. See
  * log/skipped-positions.ts.
  */
-import { lineAt, MARGIN, originOf } from '../log/skipped-positions.ts';
+
+import { lineAt, MARGIN, originOf } from '../../common/position-line.ts';
 import { DiskFolder } from './files/disk-folder.ts';
 import { type OpenFile, type ReadableFile, STORE_NAME } from './files/file-system.ts';
 import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './format/batch.ts';

@@ -5,7 +5,7 @@
  */
 
 import { type LogSizes, NOMINAL_LOG_BYTES } from '../../actors/log-memory.ts';
-import { EPOCH_MS, MARGIN, originOf } from '../../runtime/log/skipped-positions.ts';
+import { EPOCH_MS, MARGIN, originOf } from '../../common/position-line.ts';
 import type { StoredOptions } from '../../runtime/objects/base/directory-operations.ts';
 import type { OpenOptions } from '../../runtime/options/open-options.ts';
 import { checkFields, countOf, type Fields, LineError } from './class-lines.ts';
@@ -63,7 +63,7 @@ export class ExportMarks {
   isFromTangolog = false;
   /** The stored options of the first header that has any. */
   stored: StoredOptions | undefined;
-  /** The lowest origin of the headers so far. See runtime/log/skipped-positions.ts. */
+  /** The lowest origin of the headers so far. See common/position-line.ts. */
   originMs = EPOCH_MS;
 
   /**

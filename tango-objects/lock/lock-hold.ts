@@ -37,7 +37,8 @@ export class LockHold implements AsyncDisposable {
    * resources, and have them reject a token that is lower than one they have seen. This is necessary
    * because a stalled thread may not know yet that it has lost the lock. With several `permits`, concurrent
    * holders have different tokens, so this check would also reject a holder that still has the lock.
-   * Tokens restart with each in-memory log, and can repeat with `durability: 'later'`. They may exceed 32 bits.
+   * Tokens restart with each in-memory log, and can repeat with `durability: 'later'`.
+   * They may exceed 32 bits.
    */
   readonly token: number;
   /** Records that the application relies on the thread's session, until giveBack() is called. */

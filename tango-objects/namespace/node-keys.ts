@@ -93,8 +93,8 @@ export function* readKeys(
 }
 
 /**
- * Returns the keys that determine whether the operation is rejected. Sequential creates under one parent do not
- * conflict, unless one is rejected, which may be because its name is taken.
+ * Returns the keys that determine whether the operation is rejected. Sequential creates under one parent do
+ * not conflict, unless one is rejected, which may be because its name is taken.
  */
 export function conditionKeys(operation: Operation, isRejected: () => boolean): string[] {
   const keys: string[] = [];

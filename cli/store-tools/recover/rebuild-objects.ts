@@ -1,5 +1,7 @@
 /** Rebuilds the states of all objects from a damaged log, and determines what each of them has lost. */
-import { EPOCH_MS, lineAt, SKIPPED_MIN } from '../../../runtime/log/skipped-positions.ts';
+
+import { EPOCH_MS, lineAt } from '../../../common/position-line.ts';
+import { SKIPPED_MIN } from '../../../runtime/log/skipped-positions.ts';
 import { DIRECTORY_ID, FIRST_OBJECT_ID } from '../../../runtime/objects/base/checkpoint-index.ts';
 import { EncodedState, encodeFrozen } from '../../../runtime/objects/base/object-state.ts';
 import { containerName } from '../../../runtime/objects/base/object-type.ts';

@@ -240,7 +240,7 @@ function completeFailed({ calls, failures }: Tested, sent: number): number {
   return calls.length;
 }
 
-/** Collects the outcomes of the records of one entry. A record that aborts is followed only by such records. */
+/** Collects the outcomes of the records of one entry. After a record that aborts, all others abort. */
 class Verdicts implements ChangeCompletion {
   readonly ended = new Deferred<void>();
   readonly #outcomes: Outcome[] = [];

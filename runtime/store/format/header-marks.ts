@@ -21,7 +21,7 @@ import { isFull, type OpenFile, type ReadableFile, writeFully } from '../files/f
 
 /** The file offsets of the marks. */
 export const Mark = {
-  /** Set in a backup that has not been opened for writing. See originOf() in log/skipped-positions.ts. */
+  /** Set in a backup that has not been opened for writing. See common/position-line.ts. */
   ORIGIN: 452,
   /** The number of the lock page whose users write without the system's lock (processes/page-lock.ts). */
   EXEMPT_PAGE: 464,

@@ -186,7 +186,7 @@ faults('a flipped bit is harmless, discards the last batch, or is reported', () 
       damaged.flip(STORE_NAME, at, bit);
       const outcome = outcomeOf(damaged, model);
       // A damaged mark is ignored.
-      const isInMark = at >= Mark.EXEMPT_PAGE && at < SECTOR_BYTES;
+      const isInMark = at >= Mark.ORIGIN && at < SECTOR_BYTES;
       // An earlier format with the current checksum is an interrupted upgrade.
       const format = FORMAT ^ (1 << bit);
       const isEarlierFormat = at === FORMAT_AT && format > 0 && format < FORMAT;

@@ -42,6 +42,7 @@ test('a feed cannot start beyond the tail', async () => {
     tango.changes({ from: { position: tail, index: 1 } }),
     tango.log.entries({ from: tail + 1, live: true }),
   ];
+  await (await tango.counter('later')).add(1);
   for (const feed of feeds)
     await rejects(feed[Symbol.asyncIterator]().next(), { code: 'ERR_UNWRITTEN' });
 });

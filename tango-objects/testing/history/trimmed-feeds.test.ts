@@ -131,26 +131,21 @@ trimmed(
   },
 );
 
-for (const isEarly of [false, true]) {
-  const where = isEarly ? 'beyond the tail' : 'at the tail';
-  trimmed(
-    `a feed that starts ${where} finds an object that reuses the stream of a dropped object`,
-    async () => {
-      const tango = await logs.open();
-      const other = await logs.attach(tango);
-      await tango.register('before');
-      const follow = (from: number) =>
-        next(tango.changes({ objects: ['after'], from })[Symbol.asyncIterator]());
-      const early = isEarly ? follow(tango.log.tailSync() + 5) : undefined;
-      await other.drop('before');
-      const after = await other.register<number>('after');
-      // The directory change is below the feed's start, and this client's views have not played it.
-      const delivered = early ?? follow(tango.log.tailSync());
-      for (let i = 0; i < 10; i++) await after.set(i);
-      assert.is((await delivered).updates[0].object, 'after');
-    },
-  );
-}
+trimmed(
+  'a feed at the tail finds an object that reuses the stream of a dropped object',
+  async () => {
+    const tango = await logs.open();
+    const other = await logs.attach(tango);
+    await tango.register('before');
+    await other.drop('before');
+    const after = await other.register<number>('after');
+    // The directory change is below the feed's start, and this client's views have not played it.
+    const feed = tango.changes({ objects: ['after'], from: tango.log.tailSync() });
+    const delivered = next(feed[Symbol.asyncIterator]());
+    for (let i = 0; i < 10; i++) await after.set(i);
+    assert.is((await delivered).updates[0].object, 'after');
+  },
+);
 
 for (const isLate of [false, true]) {
   const what = isLate ? 'fail where an entry was missed' : 'continue after a trim of other streams';

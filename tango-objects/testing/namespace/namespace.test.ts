@@ -415,8 +415,7 @@ nodes('the end of a session that owns nodes conflicts with every transaction', a
       one.setSync('/', 1);
       if (runs++ > 0) return;
       void same.endSession(same.session as number, false);
-      // This blocking call first sends the endSession that the client has queued in this tick.
-      same.setSync('/', 'after it');
+      // This read first sends the endSession that the client has queued in this tick.
       assert.is(same.exists('/e'), undefined);
     });
     assert.is(runs, 2, String(read));

@@ -130,14 +130,14 @@ drop('history and feeds still show a dropped object', async () => {
   await counter.add(7);
   const other = await logs.attach(tango);
   assert.is((await (await other.at(before)).map<string, number>('m')).get('k'), 1);
-  assert.equal(await feedOf(other, 'm', 0), [{ set: 'k', value: 1 }, 7]);
+  assert.equal(await feedOf(other, 'm', 0), [{ set: 'k', value: 1 }, { drop: true }, 7]);
 });
 
 /** Returns the objects and operations of each change in a feed that reports drops. */
 async function withDrops(tango: Tango, options: ChangesOptions): Promise<unknown[]> {
   const changes: unknown[] = [];
   const to = await tango.sync();
-  for await (const { updates } of tango.changes({ from: 0, to, drops: true, ...options }))
+  for await (const { updates } of tango.changes({ from: 0, to, ...options }))
     changes.push(updates.map(({ object, operation }) => [object, operation]));
   return changes;
 }
@@ -159,7 +159,11 @@ drop('a feed omits the changes that follow the drop of their object', async () =
   client.write(add(4), commitOf(0, [], add(5), updateOf(FIRST_OBJECT_ID + 1, 6)));
   assert.is(next.value, 3);
   for (const reader of [tango, await logs.attach(tango)]) {
-    assert.equal(await feedOf(reader, 'c', 0), [1, 3]);
+    assert.equal(await feedOf(reader, 'c', 0), [1, { drop: true }, 3]);
+    assert.equal(await withDrops(reader, { objects: ['c'], drops: false }), [
+      [['c', 1]],
+      [['c', 3]],
+    ]);
     const all = [[['c', 1]], [['c', { drop: true }]], [['c', 3]], [['sum', 6]]];
     assert.equal(await withDrops(reader, {}), all);
     assert.equal(await withDrops(reader, { from: { position, index: 2 } }), all.slice(2));

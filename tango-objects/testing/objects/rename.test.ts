@@ -28,6 +28,8 @@ async function feedOf(tango: Tango, from: number, objects?: string[]): Promise<s
     ...(objects && { objects }),
     from,
     to: await tango.sync(),
+    renames: false,
+    drops: false,
   })) {
     seen.push(...updates.map(({ object, operation }) => `${object}${operation}`));
   }
@@ -217,7 +219,7 @@ test('snapshots and feeds use the name at their position', async () => {
 test('an open feed follows its object, and an object that gets its name', async () => {
   const [tango, other] = await twoClients();
   const [first, second] = [await tango.counter('a'), await tango.counter('x')];
-  const feed = other.changes({ objects: ['a'] })[Symbol.asyncIterator]();
+  const feed = other.changes({ objects: ['a'], renames: false })[Symbol.asyncIterator]();
   const next = async () => (await within(10_000, 'a change', feed.next())).value.updates[0];
   const waiting = next();
   await second.add(1);

@@ -104,7 +104,7 @@ const LATER: readonly [type: ObjectType<unknown>, operations: unknown[], states:
     LockTable,
     [
       [99, 1, 1, 'lock'],
-      [0, 1, 1, 'lock', 2, 'flag'],
+      [0, 1, 1, 'lock', 2, 0, 'flag'],
     ],
     [
       [...NO_LOCKS, [['lock', 1, 1, 1, 2, 1, 'flag']]],
