@@ -9,6 +9,7 @@
  * If the sequencer can rule out a conflict, the entry has plain updates instead. After a conflict, the
  * conditions are tested again.
  */
+
 import type { ObjectPlayer } from '../base/object-binding.ts';
 import { type CallSteps, caughtUp, runProcedure } from '../playback/call-steps.ts';
 import { contestedBy, type Priority } from '../playback/priority.ts';
@@ -23,8 +24,8 @@ import {
   recordBytes,
   type Update,
 } from '../records/record.ts';
-import { keyBytes } from '../records/record-bytes.ts';
 import type { OwnSession } from '../sessions/own-session.ts';
+import type { ObjectKey } from '../values/object-key.ts';
 import {
   type Change,
   type ChangeBatch,
@@ -71,7 +72,7 @@ const COUNT_MAX = 1024;
 /** How long a shared store is reserved after a conflict. */
 const RESERVED_MS = 20;
 /** Upper bounds for the bytes that a commit record adds to an update, and that a read adds to its key. */
-const [COMMIT_BYTES, READ_BYTES] = [16, 8];
+const [COMMIT_BYTES, READ_BYTES] = [16, 12];
 const NO_READS: readonly Read[] = [];
 
 export class ConditionalChanges {
@@ -86,12 +87,13 @@ export class ConditionalChanges {
 
   /**
    * Appends one change within the call, if its condition holds and the sequencer can rule out a conflict.
-   * Otherwise returns false. No call may be pending, and the fast path must be open.
+   * Otherwise returns false. The outbox must be idle.
    */
   trySend(change: Change, { player, operation }: Condition): boolean {
-    const { playback, outbox } = this.#context;
+    const { playback, outbox, fastPath } = this.#context;
     const update = change.record as Update;
-    if (!player.hasEffect(update, operation) || playback.repair?.isDue) return false;
+    if (!fastPath.tryOpen() || !player.hasEffect(update, operation) || playback.repair?.isDue)
+      return false;
     const reads = player
       .conditionKeys(update, operation)
       .map((key) => ({ object: player.id, key }));
@@ -146,44 +148,48 @@ export class ConditionalChanges {
     const snapshot = playback.position;
     const tested: Tested = { snapshot, reads: [], calls: [], failures: [], changes: [] };
     const { reads, calls, failures, changes } = tested;
-    const earlier = new EarlierChanges();
+    const earlier = new UnappliedChanges(changes);
     let bytesLeft = client.memory.sizes.entryBytesMax - BATCH_HEADER_BYTES;
-    playback.speculatively(() => {
-      try {
-        for (const call of queue) {
-          const { change, condition } = call;
-          // The outbox rejects the changes of an ended session, and would unlink the others.
-          if (change === undefined || change.generation !== (calls[0] ?? call).change?.generation)
-            break;
-          const update = change.record as Update;
-          const keys = condition?.player.conditionKeys(update, condition.operation) ?? [];
-          bytesLeft -= change.bytes + COMMIT_BYTES;
-          for (const key of keys) bytesLeft -= keyBytes(key) + READ_BYTES;
-          if (bytesLeft < 0 && calls.length > 0) break;
-          let failure: Outcome;
-          if (condition !== undefined && !session.isOver(change.generation)) {
-            const { player, operation } = condition;
-            for (const key of keys) {
-              reads.push({ object: player.id, key });
-              if (earlier.keys.affects(player.id, key)) earlier.applyTo(player, undefined);
-            }
-            if (!player.hasEffect(update, operation))
-              failure = { committed: true, result: player.make(update) };
+    let [generation, isOver] = [0, false];
+    playback.isFrozen = true;
+    try {
+      for (const call of queue) {
+        const { change, condition } = call;
+        if (change === undefined) break;
+        if (calls.length === 0) isOver = session.isOver((generation = change.generation));
+        // The outbox rejects the changes of an ended session, and would unlink the others.
+        else if (change.generation !== generation) break;
+        const update = change.record as Update;
+        let failure: Outcome;
+        bytesLeft -= change.bytes + COMMIT_BYTES;
+        const readCount = reads.length;
+        if (condition !== undefined && !isOver) {
+          const { player, operation } = condition;
+          for (const key of player.conditionKeys(update, operation)) {
+            bytesLeft -= 2 * (key?.length ?? 0) + READ_BYTES;
+            reads.push({ object: player.id, key });
+            earlier.show(player, key);
           }
-          // The first record validates the tests, so no test may come before it.
-          if (failure === undefined && changes.length === 0 && calls.length > 0) break;
-          failures.push(failure);
-          if (failure === undefined) changes.push(change);
-          if (calls.push(call) === length) break;
-          if (failure === undefined) earlier.add([update]);
+          if (!player.hasEffect(update, operation))
+            failure = { committed: true, result: player.make(update) };
         }
-      } catch (error) {
-        // The test is repeated once its change is the first.
-        if (calls.length === 0) throw error;
-      } finally {
-        earlier.rollBack();
+        // The first record validates the tests, so no test may come before it.
+        const isTooEarly = failure === undefined && changes.length === 0;
+        if (calls.length > 0 && (bytesLeft < 0 || isTooEarly)) {
+          reads.length = readCount;
+          break;
+        }
+        failures.push(failure);
+        if (failure === undefined) changes.push(change);
+        if (calls.push(call) === length) break;
       }
-    });
+    } catch (error) {
+      // The test is repeated once its change is the first.
+      if (calls.length === 0) throw error;
+    } finally {
+      earlier.rollBack();
+      playback.isFrozen = false;
+    }
     return tested;
   }
 
@@ -214,6 +220,40 @@ export class ConditionalChanges {
     const batches = new ChangeQueue(this.#context.client.memory.sizes.entryBytesMax);
     for (let i = 0; i < changes.length && batches.length < 2; i++) batches.pack(changes[i]);
     return batches.first!;
+  }
+}
+
+/** Applies the earlier changes of an entry speculatively, but only if a test may depend on them. */
+class UnappliedChanges {
+  readonly #changes: readonly Change[];
+  /** The keys of the first `#indexed` changes, of any object. `undefined` stands for a whole object. */
+  readonly #keys = new Set<ObjectKey | undefined>();
+  #indexed = 0;
+  #earlier: EarlierChanges | undefined;
+  #added = 0;
+
+  /** @param changes A list that may grow. */
+  constructor(changes: readonly Change[]) {
+    this.#changes = changes;
+  }
+
+  show(player: ObjectPlayer, key: ObjectKey | undefined): void {
+    const changes = this.#changes;
+    const changed = this.#keys;
+    while (this.#indexed < changes.length) {
+      const { keys } = changes[this.#indexed++].record as Update;
+      for (let i = 0; i === 0 || i < keys.length; i++) changed.add(keys[i]);
+    }
+    if (key === undefined ? changed.size === 0 : !changed.has(key) && !changed.has(undefined))
+      return;
+    this.#earlier ??= new EarlierChanges();
+    while (this.#added < changes.length)
+      this.#earlier.add([changes[this.#added++].record as Update]);
+    this.#earlier.applyTo(player, undefined);
+  }
+
+  rollBack(): void {
+    this.#earlier?.rollBack();
   }
 }
 

@@ -26,7 +26,7 @@ export const CONDITION_MUTANTS: readonly Mutant[] = [
   {
     what: 'a condition does not see the earlier changes of its entry',
     file: CONDITIONS,
-    edits: [['earlier.applyTo(player, undefined);', ';']],
+    edits: [['earlier.show(player, key);', '']],
     seenBy: [FEEDS, 'among others of one tick'],
   },
   {
