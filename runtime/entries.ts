@@ -76,7 +76,7 @@ export function readEntries(
   const isChecked = from !== undefined && (live || from <= client.tail());
   const bounds: FeedBounds = {
     to: live ? undefined : (to ?? Number.POSITIVE_INFINITY),
-    from: isChecked ? { position: from, index: 0 } : undefined,
+    from: isChecked ? { position: from, index: 0, run: context.run } : undefined,
     isDurableOnly: live,
     signal,
     checkOpen: context.checkOpen,

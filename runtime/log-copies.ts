@@ -99,8 +99,7 @@ export class LogCopies {
         // Read what other processes have written AFTER they have been locked out.
         views.syncStore();
         await this.#storeOptions();
-        await this.#trimSkipped();
-        return await migrate(this.#log, options, etcd);
+        return await migrate(this.#log, options, etcd, () => this.#trimSkipped());
       } catch (error) {
         await backend.cancelMigration();
         throw error;

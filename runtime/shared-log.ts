@@ -24,6 +24,7 @@ import { TrackedAppend } from './log/pending-changes.ts';
 import { type Procedure, unknownIfFailed } from './log/procedure.ts';
 import { decidePosition, readComplete, readPosition, unwrittenError } from './log/read.ts';
 import { trimBelow, trimEntry } from './log/requested-trim.ts';
+import { checkNotSkipped } from './log/skipped-positions.ts';
 import { StreamReader } from './log/stream-reader.ts';
 import { runTimeSliced, timeSliced } from './log/time-slices.ts';
 import { checkCalls } from './objects/base/signatures.ts';
@@ -374,6 +375,7 @@ export class SharedLog {
    *
    * @param from The first position to read, inclusive. Defaults to the oldest entry that is not trimmed.
    * @throws `ERR_INVALID_ARGUMENT` if the stream id or the position is invalid.
+   * @throws `ERR_TRIMMED` if the store was restored from a backup or an export that lacks the position.
    * @throws `ERR_CLOSED` if the log is closed.
    * @example
    * ```js
@@ -388,6 +390,7 @@ export class SharedLog {
     this.#openState.check();
     checkStreams([stream]);
     if (from !== undefined) checkPosition(from, 'from');
+    if (from !== undefined) checkNotSkipped(this.#host.client, from);
     const reader = new StreamReader(this.#host.client, stream, from);
     const { upstream, sharedStore } = this.#host.client;
     function* sync(): Procedure<Position> {

@@ -1,7 +1,6 @@
 /** `tangolog backup`: copies a store, whether it is open or not, into a new store. */
 
 import { join } from 'node:path';
-import { clockMs } from '../../common/dates.ts';
 import type { ReportProgress } from '../../common/text/progress.ts';
 import { reportReads } from '../../runtime/read-only-log.ts';
 import { writeNewStore } from '../../runtime/store/backup.ts';
@@ -9,7 +8,6 @@ import { ownershipOfCopy } from '../../runtime/store/files/file-ownership.ts';
 import { type OpenFile, STORE_NAME } from '../../runtime/store/files/file-system.ts';
 import type { StoreContents } from '../../runtime/store/format/store-scanner.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
-import { markAsCopy, originOfCopy } from '../../runtime/store/restored-store.ts';
 
 /**
  * Writes a backup of the store in `directory` to the directory `to`, and resolves to a description of
@@ -23,12 +21,7 @@ export async function backUpStore(
 ): Promise<StoreContents> {
   using store = new ReadOnlyStore(directory, { onRead: reportReads(report) });
   const ownership = ownershipOfCopy(join(directory, STORE_NAME), to);
-  const copy = async (file: OpenFile): Promise<StoreContents> => {
-    const [inherited, startMs] = [store.originMs, clockMs()];
-    const { source } = store.copyTo(file);
-    markAsCopy(file, inherited ?? originOfCopy(source.end.mark, startMs));
-    return source;
-  };
+  const copy = async (file: OpenFile) => store.backUpTo(file);
   const source = await writeNewStore(to, copy, ownership, directory);
   // In an open store, an incomplete last batch is a write in progress.
   return (await store.mayHaveChanged()) ? { ...source, cutBytes: 0 } : source;

@@ -1,5 +1,5 @@
 /** A store from a backup or an export issues nothing that its source may have issued. */
-import { deepEqual, equal, ok, rejects } from 'node:assert/strict';
+import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
@@ -105,6 +105,12 @@ for (const [name, copy] of Object.entries(COPIES))
         await rejects(changesFrom(source, lost.position), { code: 'ERR_TRIMMED' });
         await rejects(source.at(lost.position), { code: 'ERR_TRIMMED' });
         equal((await changesFrom(source, next.position)).length, 1);
+        const again = newDirectory();
+        advanceClock(1000);
+        await makeStore(again);
+        ok(
+          (await issue(await logs.openWithThreads({ directory: again }))).token > next.token + 1e6,
+        );
         if (round === 1) continue;
         await source.vacuum();
         await rejects(changesFrom(source, lost.position, ['idle']), { code: 'ERR_TRIMMED' });
@@ -143,6 +149,7 @@ test('the history before the skipped positions stays readable, and can be copied
     equal((await changesFrom(tango, end)).length, 1);
     await rejects(changesFrom(tango, { position: end, index: 1 }), { code: 'ERR_TRIMMED' });
     await rejects(positions({ from: end + 1 }), { code: 'ERR_TRIMMED' });
+    throws(() => tango.log.stream(7, end + 1), { code: 'ERR_TRIMMED' });
     equal((await (await tango.at(end)).map('map')).get('key'), first.position);
     equal(Buffer.from((await tango.ledgers('ledgers')).read(ledger)[0]).toString(), 'entry');
   };

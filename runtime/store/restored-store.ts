@@ -10,8 +10,8 @@ import { Absent, BATCH_HEADER_BYTES, RUN_BYTES } from './format/batch.ts';
 import { BatchWriter } from './format/batch-writer.ts';
 import { HeaderMarks, Mark, writeMark } from './format/header-marks.ts';
 import { SegmentWriter } from './format/segment-writer.ts';
-import type { StoreFile } from './format/store-file.ts';
-import { type StoreContents, syncRecovered } from './format/store-scanner.ts';
+import { openStore, type StoreFile } from './format/store-file.ts';
+import { type StoreContents, StoreScanner, syncRecovered } from './format/store-scanner.ts';
 import { directoryError } from './locks/store-directory.ts';
 
 /** Returns undefined unless the store is a copy that has not been opened for writing. */
@@ -30,11 +30,15 @@ export function markAsCopy(file: OpenFile, originMs: number): void {
     throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' });
 }
 
-/** Like markAsCopy(), for the store in a directory, and with a sync. Throws ERR_DISK_FULL. */
+/**
+ * Marks the closed store in a directory, durably. If it has skipped positions already, it gets an earlier
+ * origin, so that a later open still skips more than an earlier one. Throws ERR_DISK_FULL.
+ */
 export function markDirectoryAsCopy(directory: string, originMs: number): void {
-  const file = new DiskFolder(directory).open(STORE_NAME)!;
+  const { file, shape } = openStore(new DiskFolder(directory))!;
   try {
-    markAsCopy(file, originMs);
+    const { end } = new StoreScanner(file, STORE_NAME, shape).scan();
+    markAsCopy(file, Math.min(originMs, originOfCopy(end.mark)));
     file.sync();
   } catch (error) {
     throw directoryError(directory, error);

@@ -302,7 +302,9 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   /** @internal */
   protected override [CONDITION_OF](operation: Operation<T>): Operation<T> | undefined {
-    return operation[0] === APPEND || operation[0] === CLEAR ? undefined : operation;
+    const [kind, index] = operation;
+    const alwaysApplies = kind === APPEND || kind === CLEAR || (kind === INSERT && index === 0);
+    return alwaysApplies ? undefined : operation;
   }
 
   /** @internal Whether an index is in bounds depends on the length. */

@@ -92,20 +92,15 @@ export function* readKeys(
   }
 }
 
-/**
- * Returns the keys that determine whether the operation is rejected. Sequential creates under one parent do
- * not conflict, unless one is rejected, which may be because its name is taken.
- */
-export function conditionKeys(operation: Operation, isRejected: () => boolean): string[] {
+/** Returns the keys that determine whether the operation is rejected. It needs no state. */
+export function conditionKeys(operation: Operation): string[] {
   const keys: string[] = [];
   for (const change of nodeOperationsOf(operation) ?? []) {
     const [kind, path] = change;
     if (kind === CREATE) keys.push(...existenceKeys(parentOf(path), isUnknown));
-    if (kind === CREATE && change[4]) {
-      if (isRejected()) keys.push(namesKey(parentOf(path)));
-      continue;
-    }
-    keys.push(...existenceKeys(path, isUnknown));
+    // The name of a sequential node may be taken.
+    if (kind === CREATE && change[4]) keys.push(namesKey(parentOf(path)));
+    else keys.push(...existenceKeys(path, isUnknown));
     if (kind === CREATE || kind === ADVANCE) continue;
     if (change[kind === SET ? 3 : 2] !== ANY_VERSION) keys.push(nodeKey(path));
     if (kind === DELETE) keys.push(namesKey(path));

@@ -412,7 +412,7 @@ export class TangoNamespace<T = unknown> extends SlicedObject<Operation> impleme
 
   /** @internal */
   protected override [CONDITION_KEYS](operation: Operation): readonly unknown[] {
-    return conditionKeys(operation, () => !this.hasEffect(operation));
+    return conditionKeys(operation);
   }
 
   protected override hasEffect(operation: Operation): boolean {

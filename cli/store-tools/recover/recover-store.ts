@@ -84,7 +84,7 @@ async function tryCopyOpenStore(
   if (!(await isInUse(resolve(directory)))) return undefined;
   try {
     using store = new ReadOnlyStore(directory, { onRead: reportReads(report) });
-    const { trimMark: start, mark: end } = store.copyTo(target).source.end;
+    const { trimMark: start, mark: end } = store.backUpTo(target).end;
     const noDamage = {
       correctedBytes: [],
       damagedBytes: [],

@@ -92,7 +92,7 @@ export function salvage(source: TolerantFile, target: OpenFile, options: Salvage
   store.fill(next, Absent.SKIPPED);
   if (rebuilt?.objects.states.size) store.appendCheckpoint(rebuilt.objects);
   store.end(threads);
-  const originMs = headerLost ? undefined : storedOrigin(source);
+  const originMs = storedOrigin(source);
   if (originMs !== undefined) markAsCopy(target, originMs);
 
   const gaps = log.gaps.filter(

@@ -175,7 +175,7 @@ export function readChanges(
   const place = checkPlace(from);
   const checkOpen = (): void => openState.check();
   const bounds = {
-    from: options.from === undefined ? undefined : place,
+    from: options.from === undefined ? undefined : { ...place, run: context.run },
     to,
     isDurableOnly: true,
     signal,

@@ -140,6 +140,18 @@ for (const link of LINKS) {
     );
   });
 
+  test(`omits a sequential create that loses its name in a race (${link})`, async () => {
+    const tango = await logs.open({ link });
+    const [mine, theirs] = [
+      await tango.namespace('n'),
+      await (await logs.attach(tango)).namespace('n'),
+    ];
+    const from = await tango.sync();
+    beforeAppend(tango, () => theirs.createSync('/s0000000001', 1));
+    await rejects(mine.create('/s', 2, { sequential: true }), { code: 'ERR_NODE_EXISTS' });
+    deepEqual(await operationsOf(tango, from), [{ create: '/s0000000001', data: 1 }]);
+  });
+
   test(`conditional and plain changes of one tick share an entry (${link})`, async () => {
     const tango = await logs.open({ link });
     const map = await tango.map('map');
