@@ -1,7 +1,7 @@
 /** Runs each example as a user would, and checks its output and exit code. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -93,6 +93,7 @@ async function serveInProcesses(): Promise<void> {
   const [data, backup, restored] = ['data', 'backup', 'restored'].map((name) =>
     join(directory, name),
   );
+  mkdirSync(backup);
   const options = { env: { ...process.env, BACKUP: backup }, timeout: 120_000 };
   const primary = spawn(process.execPath, [pathOf('service'), data, '0', '2'], options);
   try {

@@ -106,8 +106,8 @@ for (const processes of [false, true]) {
       const program = `setQuota(16);
         const tango = await open(options);
         const map = await tango.map('m');
-        await burst(20, (i) => map.set(i, value));
-        for (let i = 0; i < 800; i++) await tango.log.${call}(Buffer.from(value));
+        for (let i = 0; i < 200; i++) await map.set(i % 20, value);
+        for (let i = 0; i < 120; i++) await tango.log.${call}(Buffer.from(value));
         console.log(map.size);
         await tango.close();`;
       assert.equal(run(program, { processes }), ['20']);

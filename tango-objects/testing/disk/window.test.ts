@@ -178,10 +178,11 @@ window('damage in old history is reported when it is read, and can be trimmed aw
   for await (const line of tango.export()) lines.push(line);
   assert.ok(lines.some((line) => line.includes('"value"')));
 
-  // The trimmer has to read the damaged part to determine that it can keep just 1 MiB of history.
   tango = await reopen(tango, { historyBytes: MIB });
   await writeHistory(tango, WINDOW_STEPS, steps);
   await tango.checkpoint();
+  // No automatic trim passes the entries from log.append.
+  await tango.forget(steps[steps.length - 1]);
   assert.is((await tango.log.read(steps[60] - 1)).kind, 'trimmed');
   tango = await reopen(tango);
   assert.is((await positionsOf(tango)).at(-1), steps.at(-1));

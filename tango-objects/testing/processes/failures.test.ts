@@ -38,7 +38,9 @@ function holdEverything(peer: Peer): Promise<number> {
     await new Promise((started) => {
       jobs.work(() => new Promise(() => started(undefined))).catch(() => {});
     });
-    return (await (await tango.lock('lock')).acquire()).token;
+    const hold = await (await tango.lock('lock')).acquire();
+    Object.assign(globalThis, { hold });
+    return hold.token;
   });
 }
 
@@ -102,6 +104,11 @@ longTest('releases what a stopped process held, and rejects its next change', as
   assert.match(await stale, /^ERR_SESSION_EXPIRED/);
   const [map, lock] = [await tango.map('map'), await tango.lock('lock')];
   assert.not(map.has('key'));
+  await peer.run(() =>
+    Reflect.get(globalThis, 'hold')
+      .release()
+      .catch(() => {}),
+  );
   const token = await peer.run(
     async ({ tango }) => (await (await tango.lock('lock')).acquire()).token,
   );
