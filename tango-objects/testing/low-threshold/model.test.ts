@@ -10,6 +10,7 @@ import { Random } from '../../../actors/simulation/random.ts';
 import { amount, IS_LONG, SEED } from '../../../shared-memory/testing/amounts.ts';
 import { unblock } from '../../../shared-memory/testing/block.ts';
 import { until } from '../../../shared-memory/testing/within.ts';
+import { MapView } from '../../map/map-view.ts';
 import type { TangoMap } from '../../map/tango-map.ts';
 import type { Tango } from '../../tango.ts';
 import { moduleUrl } from '../processes/peer.ts';
@@ -193,7 +194,8 @@ for (const kind of KINDS.slice(0, 2)) {
     const [from, realNow] = [await tango.sync(), Date.now];
     Date.now = () => realNow() + 2 * DAY.ttlMs;
     try {
-      await until('the sweep has deleted the due entries', () => map.size === remaining.length);
+      const isSwept = () => MapView.storedCountOf(map) === remaining.length;
+      await until('the sweep has deleted the due entries', isSwept);
       deepEqual([...map.keys()], remaining);
     } finally {
       Date.now = realNow;
