@@ -166,7 +166,10 @@ export const PROCESS_MUTANTS: readonly Mutant[] = [
       ],
       [GRANT, `${GRANT} if (!isPlaced) this.#evictBelow(position + 1);`],
     ],
-    seenBy: simulation(/there are no holes below the tail|only recovery writes junk/, 10),
+    seenBy: simulation(
+      /there are no holes below the tail|only recovery writes junk|found=junk/,
+      10,
+    ),
   },
   {
     what: 'a reader ignores that the segment with a trim has been reused',
