@@ -7,6 +7,7 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
+import { betweenWrites } from '../support/blocked-writes.ts';
 import { OpenedLogs, viewsOf } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 30_000;
@@ -70,7 +71,7 @@ for (const processes of [false, true]) {
       for (let key = 0; key < CHANGES / 2; key++) await orders.set(key, key);
       const copies = { closed, foreign, open: readFileSync(path) };
       for (let key = CHANGES / 2; key < CHANGES; key++) await orders.set(key, key);
-      happen(copies);
+      await betweenWrites(tango, () => happen(copies));
       for (const map of [lagging, orders]) {
         const outcome = codeOf(() => map.set(0, 'lost'));
         assert.is(await within(DEADLINE_MS, 'an answer', outcome), 'ERR_DISK_FAILED');

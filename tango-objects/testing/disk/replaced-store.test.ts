@@ -10,6 +10,7 @@ import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { errorOf } from '../../../shared-memory/testing/fixtures.ts';
 import { within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
+import { betweenWrites } from '../support/blocked-writes.ts';
 import { OpenedLogs } from '../support/opened-logs.ts';
 
 const DEADLINE_MS = 30_000;
@@ -54,7 +55,7 @@ for (const [event, [happen, left]] of Object.entries(EVENTS)) {
       await map.set('key', 'backup');
       await tango.backup(backup);
       await map.set('key', 'last');
-      happen();
+      await betweenWrites(tango, happen);
       if (isRestarted) await tango.kill('journal');
       for (let i = 0; i < 2; i++) {
         const { code, message } = await within(

@@ -6,6 +6,7 @@ import { LINKS } from '../../../runtime/testing/in-thread-log.ts';
 import { inLongRun } from '../../../shared-memory/testing/amounts.ts';
 import { until, within } from '../../../shared-memory/testing/within.ts';
 import type { Tango } from '../../tango.ts';
+import { betweenWrites } from '../support/blocked-writes.ts';
 import { Peer } from './peer.ts';
 import { failureOf, SharedDirectory, WAIT_MS_MAX } from './shared-directory.ts';
 
@@ -272,7 +273,7 @@ for (const [event, replace] of Object.entries(REPLACEMENTS)) {
     await tango.backup(backup);
     await set(peer, 'key', 'last');
     assert.is(map.get('key'), 'last');
-    replace(shared.directory, backup);
+    await betweenWrites(tango, () => replace(shared.directory, backup));
     for (const change of [() => map.set('key', 'lost'), () => set(peer, 'key', 'lost')])
       assert.match(
         await failureOf(change()),
