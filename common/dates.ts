@@ -76,7 +76,9 @@ function builtInMethod<Name extends keyof Date & string>(name: Name): Date[Name]
   return isBuiltIn(method) ? method : runInNewContext(`Date.prototype.${name}`);
 }
 
-function isBuiltIn(method: unknown): boolean {
+/** Returns true for a function or a class of the engine, and false for a stub or a polyfill. */
+export function isBuiltIn(method: unknown): boolean {
+  if (typeof method !== 'function') return false;
   return /^function \w+\(\) \{\s*\[native code\]/.test(Function.prototype.toString.call(method));
 }
 

@@ -10,6 +10,7 @@ import { show } from '../../common/arguments.ts';
 import { interruptible, SIGNALS } from '../../common/interrupts.ts';
 // Use the package's bundle, from which the application's custom classes import their base class.
 import { open, type Tango, TangoError } from '../../index.ts';
+import { printTemporalText } from '../../runtime/objects/values/temporal-inspection.ts';
 import { AS_TOOL } from '../../runtime/options/open-options.ts';
 import { canShare } from '../../runtime/store/files/network-file-systems.ts';
 import { ReadOnlyStore } from '../../runtime/store/read-only-store.ts';
@@ -49,6 +50,7 @@ export async function runShell(directory: string, flags: ShellFlags): Promise<bo
     compaction: false,
   });
   Object.assign(globalThis, { tango });
+  using _ = printTemporalText();
   const mode = readOnly
     ? 'It is read-only, and does not show later changes'
     : 'Changes take effect at once';

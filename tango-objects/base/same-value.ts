@@ -1,24 +1,27 @@
 /** Deep equality for values. Values are decoded from the log, so object identity is meaningless. */
 import { isDeepStrictEqual } from 'node:util';
-import { classOf } from '../../runtime/objects/values/value-class.ts';
+import { classOf, temporalClassOf } from '../../runtime/objects/values/value-class.ts';
 import { decodeValue, encodeValue } from '../../runtime/objects/values/value-codec.ts';
 import { Role } from '../../runtime/objects/values/value-encoder.ts';
-import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';
+import { partsOf } from '../../runtime/objects/values/value-parts.ts';
 import { isObject } from './stored-value.ts';
 
-/** Compares two values like util.isDeepStrictEqual, except that 0 equals -0 at the top level. */
+/**
+ * Compares two values like util.isDeepStrictEqual, except that 0 equals -0 at the top level, and that
+ * Temporal objects are compared by their fields.
+ */
 export function isDeepEqual(actual: unknown, expected: unknown): boolean {
   return matcherFor(expected)(actual);
 }
 
 /** Returns a function that compares its argument with `expected`, faster than repeated isDeepEqual(). */
 export function matcherFor(expected: unknown): (actual: unknown) => boolean {
-  const repeated = repeatedIn(expected);
+  const { repeated, hasTemporal } = partsOf(expected);
   return (actual) => {
     if (actual === expected) return true;
     // isDeepStrictEqual visits an object once per path to it. That is linear only if no object occurs
-    // twice, and can be exponential otherwise.
-    if (repeated.size === 0) return isDeepStrictEqual(actual, expected);
+    // twice, and can be exponential otherwise. It also ignores the fields of Temporal objects.
+    if (repeated.size === 0 && !hasTemporal) return isDeepStrictEqual(actual, expected);
     return new Comparison(repeated).isEqual(actual, expected);
   };
 }
@@ -101,7 +104,7 @@ class Comparison {
       case 'Set':
         return this.#hasSameEntries(entriesOf(actual), entriesOf(expected));
       default:
-        return isDeepStrictEqual(actual, expected);
+        return isDeepStrictEqual(comparable(actual), comparable(expected));
     }
   }
 
@@ -137,6 +140,10 @@ class Comparison {
     }
     return true;
   }
+}
+
+function comparable(value: object): object {
+  return temporalClassOf(value)?.fieldsOf(value) ?? value;
 }
 
 type Entry = readonly [key: unknown, value: unknown];

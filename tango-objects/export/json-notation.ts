@@ -7,11 +7,20 @@
  *   {"$same":n}               a later reference to that object
  *   {"$hole":n}               n consecutive holes in a sparse array
  */
-import { show } from '../../common/arguments.ts';
+
+import { isPlain, show } from '../../common/arguments.ts';
 import { isoTime, RealDate, timeOf } from '../../common/dates.ts';
-import { classOf, type ValueClass } from '../../runtime/objects/values/value-class.ts';
+import { TangoError } from '../../common/tango-error.ts';
+import {
+  createTemporal,
+  DURATION_UNITS,
+  type TemporalName,
+  temporalClassNamed,
+} from '../../runtime/objects/values/temporal-fields.ts';
+import { classOf } from '../../runtime/objects/values/value-class.ts';
 import { BYTE_CLASSES } from '../../runtime/objects/values/value-format.ts';
-import { repeatedIn } from '../../runtime/objects/values/value-parts.ts';
+import { partsOf } from '../../runtime/objects/values/value-parts.ts';
+import { parseTemporal, temporalText } from './temporal-text.ts';
 
 export type Json = string | number | boolean | null | Json[] | { [name: string]: Json };
 
@@ -109,7 +118,32 @@ const NOTATIONS: Readonly<Partial<Record<string, Notation>>> = {
       }
     },
   },
+  Instant: temporalNotation('Instant'),
+  PlainDate: temporalNotation('PlainDate'),
+  PlainTime: temporalNotation('PlainTime'),
+  PlainDateTime: temporalNotation('PlainDateTime'),
+  ZonedDateTime: temporalNotation('ZonedDateTime'),
+  // ISO 8601 cannot distinguish 1,500 milliseconds from 1 second and 500 milliseconds.
+  Duration: {
+    write: (value: Temporal.Duration) =>
+      Object.fromEntries(
+        DURATION_UNITS.filter((unit) => value[unit] !== 0).map((unit) => [unit, value[unit]]),
+      ),
+    read: (json, _reader, onCreated) => onCreated(durationOf(json)),
+  },
 };
+
+function temporalNotation(name: TemporalName): Notation {
+  return {
+    write: temporalText,
+    read(json, _reader, onCreated) {
+      // The offset retains the instant even if the rules of the zone have changed since the export.
+      const value = parseTemporal(name, typeof json === 'string' ? json : '', 'use');
+      if (typeof value === 'string') throw invalidPayload(name, `${value}: ${show(json)}`);
+      return onCreated(value);
+    },
+  };
+}
 
 class Writer {
   readonly #repeated: ReadonlySet<object>;
@@ -117,13 +151,13 @@ class Writer {
   readonly #numbers = new Map<object, number>();
 
   constructor(value: unknown) {
-    this.#repeated = repeatedIn(value);
+    this.#repeated = partsOf(value).repeated;
   }
 
   write(value: unknown): Json {
     if (typeof value === 'object') return value === null ? null : this.#object(value);
-    const isPlain = typeof value === 'number' && Number.isFinite(value) && !Object.is(value, -0);
-    return isPlain ? value : this.#tagged(typeof value, value);
+    const isJson = typeof value === 'number' && Number.isFinite(value) && !Object.is(value, -0);
+    return isJson ? value : this.#tagged(typeof value, value);
   }
 
   /** Writes a value with its `$` tag. Strings and booleans have no tag and are returned unchanged. */
@@ -272,6 +306,21 @@ function dateOf(json: Json): Date {
   return date;
 }
 
+function durationOf(json: Json): object {
+  const units: readonly string[] = DURATION_UNITS;
+  const isAmount = ([unit, amount]: [string, unknown]): boolean =>
+    units.includes(unit) && typeof amount === 'number';
+  try {
+    if (isPlain(json) && Object.entries(json).every(isAmount)) {
+      const amounts = units.map((unit) => json[unit]);
+      return createTemporal(temporalClassNamed('Duration')!, amounts);
+    }
+  } catch (error) {
+    if (error instanceof TangoError) throw error;
+  }
+  throw invalidPayload('Duration', 'integers of one sign, such as {"hours":1,"minutes":30}');
+}
+
 function binaryOf(tag: string, json: Json): object {
   if (!BYTES.has(tag)) {
     throw new NotationError(`unknown tag $${tag}: ${ESCAPE_HINT}`);
@@ -284,7 +333,7 @@ function binaryOf(tag: string, json: Json): object {
   const buffer = new Uint8Array(bytes).buffer;
   if (tag === 'ArrayBuffer') return buffer;
   try {
-    return Reflect.construct(globalThis[tag as ValueClass], [buffer]);
+    return Reflect.construct(globalThis[tag as (typeof BYTE_CLASSES)[number]], [buffer]);
   } catch {
     throw invalidPayload(tag, `a whole number of elements: bytes=${bytes.length}`);
   }

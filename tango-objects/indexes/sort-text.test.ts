@@ -2,6 +2,7 @@ import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeKey } from '../../runtime/objects/values/object-key.ts';
+import { INSTANTS, PLAIN_DATES } from '../../runtime/testing/temporal-samples.ts';
 import { compareKeys } from '../collections/key-order.ts';
 import { isAbove } from '../collections/key-range.ts';
 import { sortTextAfter, sortTextAfterPrefix, sortTextOf } from './sort-text.ts';
@@ -27,6 +28,7 @@ const SIMPLE = [
   ...[null, false, true, -Infinity, -2, -1.5, -5e-324, 0, 5e-324, 1, 2 ** 53, Infinity, Number.NaN],
   ...[-257n, -256n, -255n, -16n, -15n, -1n, 0n, 9n, 10n, 16n, 2n ** 70n, Buffer.of(1)],
   ...[...STRINGS, ...BYTES, new Date(-1), new Date(0), new Date(Number.NaN)],
+  ...[...INSTANTS, ...PLAIN_DATES],
 ];
 const ARRAYS = [[], [[]], ...SIMPLE.flatMap((key) => [[key], [key, null], [[key], 1]])];
 const KEYS = [...SIMPLE, ...ARRAYS];

@@ -1,10 +1,11 @@
 /** Converts keys to strings whose code units have the order of compareKeys(). Only memory holds them. */
 import { types } from 'node:util';
 import { timeOf } from '../../common/dates.ts';
+import { temporalClassOf } from '../../runtime/objects/values/value-class.ts';
 
 /** The first character, by type. With STRING, the sort text of a string equals its ObjectKey. */
 const [NULL, FALSE, TRUE, NUMBER, NEGATIVE_BIGINT, BIGINT] = 'abcdef';
-const [STRING, BYTES, DATE, ARRAY] = 'stuv';
+const [STRING, BYTES, DATE, INSTANT, PLAIN_DATE, ARRAY] = 'stuvwx';
 /** Ends an array, and a string or bytes within an array. It sorts before any content. */
 const END = '\0\0';
 const ESCAPED_ZERO = '\0\x01';
@@ -36,7 +37,11 @@ function elementText(key: unknown): string {
   if (typeof key === 'bigint') return bigintText(key);
   if (Array.isArray(key)) return ARRAY + key.map(elementText).join('') + END;
   if (types.isDate(key)) return DATE + numberText(timeOf(key));
-  return types.isUint8Array(key) ? BYTES + terminated(Buffer.from(key).toString('latin1')) : NULL;
+  if (types.isUint8Array(key)) return BYTES + terminated(Buffer.from(key).toString('latin1'));
+  const temporal = temporalClassOf(key);
+  if (temporal === undefined) return NULL;
+  const fields = temporal.fieldsOf(key as object).map(elementText);
+  return (temporal.name === 'Instant' ? INSTANT : PLAIN_DATE) + fields.join('');
 }
 
 function terminated(text: string): string {

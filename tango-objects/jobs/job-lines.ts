@@ -12,6 +12,7 @@
  *     {"successor":"report"}
  */
 
+import { RealDate } from '../../common/dates.ts';
 import {
   checkFields,
   countOf,
@@ -155,7 +156,8 @@ function fieldsOf(job: SavedEntry<unknown>): Fields {
 /** Omits `isImmediate`, so an imported job is due only once its `dueAt` has passed. */
 function specFields({ data, dueAt, terms }: SavedSpec<unknown>): Fields {
   const options = Object.fromEntries(FIELD_NAMES.map((name) => [name, terms[name]]));
-  return { data, dueAt, ...withoutDefaults(options, { ...checkJob({}) }) };
+  const at = terms.at === undefined ? undefined : new RealDate(terms.at);
+  return { data, dueAt, ...withoutDefaults({ ...options, at }, { ...checkJob({}) }) };
 }
 
 function withoutDefaults(fields: Fields, defaults: Fields): Fields {
@@ -205,8 +207,9 @@ function successorOf(key: string, next: unknown): SavedSpec<unknown> {
 function specOf(key: string, fields: Fields): SavedSpec<unknown> {
   const options = FIELD_NAMES.map((name) => [name, fields[name]]);
   const { key: _, ...terms } = checkJob({ key, ...Object.fromEntries(options) });
-  if (terms.delayMs !== undefined && terms.everyMs === undefined) {
-    throw new LineError('"delayMs" needs "everyMs"; for a job that does not repeat, use "dueAt"');
+  for (const name of ['delayMs', 'at'] as const) {
+    if (terms[name] === undefined || terms.everyMs !== undefined) continue;
+    throw new LineError(`"${name}" needs "everyMs"; for a job that does not repeat, use "dueAt"`);
   }
   return {
     data: fields.data,

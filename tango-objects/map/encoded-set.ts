@@ -6,6 +6,8 @@ import {
   DATE,
   DOUBLE,
   type EncodedBytes,
+  INSTANT,
+  PLAIN_DATE,
   SHORT_ARRAY,
   SHORT_INTEGER,
   SHORT_TEXT,
@@ -81,7 +83,7 @@ export function decodeSet({ code, key, value, rest }: EncodedSet, isLazy: boolea
 
 /**
  * Returns true for the usual keys, which a table encodes exactly as an operation does: strings, numbers other
- * than -0, dates, and short arrays of these.
+ * than -0, dates, instants, and short arrays of these.
  */
 export function isTableKey({ bytes, start, end }: EncodedBytes): boolean {
   if (bytes[start] >= SHORT_TEXT) return true;
@@ -89,6 +91,7 @@ export function isTableKey({ bytes, start, end }: EncodedBytes): boolean {
   for (let at = first; at < end; at = endOfValue(bytes, at, end, false)) {
     const head = bytes[at];
     if (head >= SHORT_TEXT || isLongText(head) || head === DATE) continue;
+    if (head === INSTANT || head === PLAIN_DATE) continue;
     if (head < SHORT_INTEGER || head > DOUBLE) return false;
     if (head === DOUBLE && bytes[at + 8] === NEGATIVE_ZERO_END) return false;
   }

@@ -1,6 +1,8 @@
 /** Formats names, keys and values for the dashboard. They are untrusted, and may contain anything. */
+
 import { inspect } from 'node:util';
 import { isoTime } from '../../common/dates.ts';
+import { printTemporalText } from '../../runtime/objects/values/temporal-inspection.ts';
 
 const NAME_LENGTH_MAX = 200;
 const VALUE_LENGTH_MAX = 1000;
@@ -17,6 +19,7 @@ export function formatText(text: string, maxLength = NAME_LENGTH_MAX): string {
 }
 
 export function formatValue(value: unknown): string {
+  using _ = printTemporalText();
   const limits = { depth: 3, maxArrayLength: 20, maxStringLength: VALUE_LENGTH_MAX };
   const text = inspect(value, { ...limits, breakLength: Number.POSITIVE_INFINITY, compact: true });
   return formatText(text, VALUE_LENGTH_MAX);

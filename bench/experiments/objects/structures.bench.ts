@@ -13,6 +13,12 @@ const CASES: Readonly<Record<string, Case>> = {
     await fill(count, (n) => map.set(['user', n], n));
     return () => [...map.keys()].length;
   },
+  'Date keys': (tango, count) => timeline(tango, count, (ms) => new Date(ms)),
+  // Some builds of Node omit Temporal.
+  ...(globalThis.Temporal && {
+    'Instant keys': (tango, count) =>
+      timeline(tango, count, Temporal.Instant.fromEpochMilliseconds),
+  }),
   'sharded map': async (tango, count) => {
     const map = await tango.map('m');
     const keys = Array.from({ length: 3 * count }, (_, n) => `user:profile:${n}`);
@@ -95,6 +101,14 @@ export const experiment: Experiment<typeof parameters> = {
 
 function fill(count: number, add: (n: number) => Promise<unknown>): Promise<void> {
   return addAll(addEach(add), count);
+}
+
+/** Fills a sorted map whose keys and values have times, and returns a round that searches it. */
+async function timeline(tango: Tango, count: number, timeAt: (ms: number) => object) {
+  const map = await tango.sortedMap('m');
+  const times = Array.from({ length: count }, (_, n) => timeAt(1.8e12 + ((7919 * n) % count)));
+  await fill(count, (n) => map.set(times[n], { at: times[n] }));
+  return repeat(count / 5, (n) => map.floor(times[n]));
 }
 
 /** Returns a round that calls `change` for each number below `count`. */

@@ -1,6 +1,9 @@
 /** Applies `--null` and `--type` to records. Text that could have several meanings is rejected. */
+
 import { show } from '../../../common/arguments.ts';
 import { TangoError } from '../../../common/tango-error.ts';
+import type { TemporalName } from '../../../runtime/objects/values/temporal-fields.ts';
+import { parseTemporal } from '../../../tango-objects/export/temporal-text.ts';
 import { DateReader } from './date-text.ts';
 import { decodeEscapes } from './dump-escapes.ts';
 import { parseJson } from './json-values.ts';
@@ -44,6 +47,12 @@ export class FieldConverter {
       boolean: parseBoolean,
       date: (text) => dates.read(text),
       json: (text) => parseJson(text, options),
+      instant: temporalParser('Instant'),
+      'plain-date': temporalParser('PlainDate'),
+      'plain-time': temporalParser('PlainTime'),
+      'plain-date-time': temporalParser('PlainDateTime'),
+      'zoned-date-time': temporalParser('ZonedDateTime'),
+      duration: temporalParser('Duration'),
     };
   }
 
@@ -65,7 +74,7 @@ export class FieldConverter {
         holder[property] =
           holder !== fields && this.#isNull(value) ? null : this.#valueOf(value, type);
       } catch (error) {
-        if (!(error instanceof TangoError)) throw error;
+        if (!(error instanceof TangoError) || error.code === 'ERR_UNSUPPORTED') throw error;
         const text = `the field ${show(name)} cannot be read as ${type}: value=${show(value)}`;
         const remedy = nullRemedy(value) ?? error.message + pathRemedy(name, value, type);
         throw inputError(`${text}; ${remedy}`);
@@ -99,6 +108,14 @@ export class FieldConverter {
 function nullRemedy(value: unknown): string | undefined {
   if (typeof value !== 'string' || !NULL_LIKE.test(value.trim())) return undefined;
   return `if it stands for a missing value, use ${showFlag('--null', value.trim())}`;
+}
+
+function temporalParser(name: TemporalName): (text: string) => object {
+  return (text) => {
+    const value = parseTemporal(name, text, 'reject');
+    if (typeof value === 'string') throw inputError(`write ${value}`);
+    return value;
+  };
 }
 
 function parseBoolean(text: string): boolean {

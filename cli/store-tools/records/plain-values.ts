@@ -1,6 +1,9 @@
 /** Converts values to plain JSON and to CSV cells, which other tools read (docs/guides/exporting.md). */
+
 import { show } from '../../../common/arguments.ts';
 import type { Cell } from '../../../common/text/csv.ts';
+import { temporalClassOf } from '../../../runtime/objects/values/value-class.ts';
+import { temporalText } from '../../../tango-objects/export/temporal-text.ts';
 import { type Fields, inputError } from './record.ts';
 
 /** The row of the value, followed by the objects that contain the value. */
@@ -35,6 +38,7 @@ function simplified(value: unknown): unknown {
   if (typeof value === 'number') return Number.isFinite(value) ? value : String(value);
   if (typeof value !== 'object') return value ?? null;
   if (value instanceof Date) return value.toJSON();
+  if (value !== null && temporalClassOf(value)) return temporalText(value);
   if (value instanceof Map || value instanceof Set) return [...value];
   if (value instanceof ArrayBuffer) return Buffer.from(value).toString('base64');
   if (!ArrayBuffer.isView(value)) return value;

@@ -280,6 +280,13 @@ test('converts typed cells, and rejects ambiguous text', async () => {
       ['01/02/2026', '2026-02-30', '2026-01-31T12:00'],
     ],
     json: [{ '[1,{"a":null}]': [1, { a: null }], 5: 5 }, ['[1', '1 2', '[9007199254740993]']],
+    // temporal-values.test.ts has the valid text of these types.
+    instant: [{ '': null }, ['2026-01-31', '2026-01-31 12:00', '1769860800']],
+    'plain-date': [{}, ['2026-01-31T12:00', '2026-02-30']],
+    'plain-time': [{}, ['12:00Z', '24:00']],
+    'plain-date-time': [{}, ['2026-01-31T12:00+01:00']],
+    'zoned-date-time': [{}, ['2026-01-31T12:00Z', '2026-07-01T12:00+01:00[Europe/Oslo]']],
+    duration: [{}, ['90', 'P']],
   };
   for (const [type, [valid, invalid]] of Object.entries(cases)) {
     const options = typed(type as FieldType);

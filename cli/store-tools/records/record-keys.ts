@@ -1,5 +1,7 @@
 /** Derives the key of a record from `--key`: one field, several fields, or the record's name or number. */
+
 import { show } from '../../../common/arguments.ts';
+import { temporalClassOf } from '../../../runtime/objects/values/value-class.ts';
 import { firstRow } from './csv-rows.ts';
 import {
   type Fields,
@@ -53,6 +55,7 @@ export class RecordKeys {
       return inputError(`the property ${show(property?.name)} is repeated, first used ${first}`);
     const values = this.#names.map((name) => {
       const value = keyField(fields, name, true);
+      if (temporalClassOf(value)) return `${name}=${value}`;
       return `${name}=${value instanceof Date ? value.toISOString() : show(value)}`;
     });
     const other = Object.keys(fields).find((name) => !this.#names.includes(name)) ?? 'FIELD';
@@ -77,7 +80,8 @@ function keyField(fields: Fields, name: string, mayBeBoolean = false): unknown {
     );
   }
   if (typeof key === 'string' || typeof key === 'number' || typeof key === 'bigint') return key;
-  if (key instanceof Date || (mayBeBoolean && typeof key === 'boolean')) return key;
+  if (key instanceof Date || temporalClassOf(key) || (mayBeBoolean && typeof key === 'boolean'))
+    return key;
   const text = `the key must be a string, a number, a bigint or a date: ${name}=${show(key)}`;
   throw inputError(text + pathRemedy(name, key));
 }

@@ -11,7 +11,20 @@ export const SKIPPED_ROWS_MAX = 1000;
 /** The most field names that an error message lists. */
 const LISTED_FIELDS_MAX = 100;
 
-export const FIELD_TYPES = ['string', 'number', 'bigint', 'boolean', 'date', 'json'] as const;
+export const FIELD_TYPES = [
+  'string',
+  'number',
+  'bigint',
+  'boolean',
+  'date',
+  'json',
+  'instant',
+  'plain-date',
+  'plain-time',
+  'plain-date-time',
+  'zoned-date-time',
+  'duration',
+] as const;
 export type FieldType = (typeof FIELD_TYPES)[number];
 
 export type Fields = Record<string, unknown>;

@@ -159,6 +159,9 @@ jobs operation 39: 8
 jobs operation 40: 6
 jobs operation 41: 2
 jobs operation 42: 2
+jobs operation 8: 17
+jobs operation 28: 17
+value tags: 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30
 locks operation 0: 6
 locks operation 1: 6
 locks operation 4: 1

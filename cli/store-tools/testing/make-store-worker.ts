@@ -11,6 +11,7 @@
 import { spawnSync } from 'node:child_process';
 import { TimeSlice } from '../../../runtime/log/time-slices.ts';
 import { markDirectoryAsCopy, originOfCopy } from '../../../runtime/store/restored-store.ts';
+import { TEMPORALS } from '../../../runtime/testing/temporal-samples.ts';
 import { TangoRegister } from '../../../tango-objects/register/tango-register.ts';
 import { attach, open, type Tango } from '../../../tango-objects/tango.ts';
 
@@ -164,6 +165,10 @@ async function sinceFormat5(tango: Tango, key: string): Promise<void> {
   stop.abort();
   await work;
   await jobs.deleteFailed({ limit: 1 });
+  const at = Temporal.Instant.from('2200-01-01T00:00Z');
+  await jobs.add(key, { key: 'once', at });
+  await jobs.add(key, { key: 'repeated', at, everyMs: 1000 });
+  await (await tango.sortedMap(`times in the ${key}`)).set(at, TEMPORALS);
 }
 
 async function first(tango: Tango): Promise<void> {

@@ -1,5 +1,7 @@
 /** Hides the internal fields of an object from `console.log`, `util.inspect` and `JSON.stringify`. */
+
 import { type InspectOptions, inspect } from 'node:util';
+import { printTemporalText } from '../values/temporal-inspection.ts';
 
 /** The contents of an object, as an ordinary value. */
 export interface Preview {
@@ -56,6 +58,7 @@ export function firstOf<T>(elements: Iterable<T>, count: number): T[] {
 }
 
 function format({ value, size }: Preview, options: InspectOptions): string {
+  using _ = printTemporalText();
   const text = inspect(value, options);
   if (size === undefined) return text;
   const elements = text.replace(/^(Map|Set)\(\d+\) /, '');

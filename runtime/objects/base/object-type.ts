@@ -4,7 +4,7 @@ import { isDeepStrictEqual, types } from 'node:util';
 import { timeOf } from '../../../common/dates.ts';
 import { TangoError } from '../../../common/tango-error.ts';
 import { invalid } from '../records/log.ts';
-import { classOf } from '../values/value-class.ts';
+import { classOf, temporalClassOf } from '../values/value-class.ts';
 import type { ObjectBinding, ObjectPlayer } from './object-binding.ts';
 import { versionOfClass } from './object-version.ts';
 import { ReplicatedObject } from './replicated-object.ts';
@@ -186,8 +186,8 @@ export function newObject<O>(
 }
 
 /**
- * Compares options by their own enumerable properties, recursively, and Maps, Sets, Dates and RegExps by
- * their contents. Two rules let code that opens an object twice pass a newly built options object each time:
+ * Compares options by their own enumerable properties, recursively, and built-in objects such as Maps and
+ * Dates by their contents. Two rules let code that opens an object twice pass newly built options each time:
  *
  * - Functions are compared by source text.
  * - Within an option that has methods, such as a codec, the contents of Maps, Sets and Dates are ignored.
@@ -197,7 +197,7 @@ export function sameOptions(one: unknown, other: unknown): boolean {
   return isDeepStrictEqual(comparableCopy(one ?? {}), comparableCopy(other ?? {}));
 }
 
-/** The property in which a comparable copy holds the contents of a Map, Set, Date or RegExp. */
+/** The property in which a comparable copy holds the contents of a built-in object. */
 const CONTENTS = Symbol('contents');
 
 /** Copies options into a form for which isDeepStrictEqual() follows the rules of sameOptions(). */
@@ -212,7 +212,9 @@ function comparableCopy(options: unknown): unknown {
     if (known !== undefined) return known;
     const copy: Record<string | symbol, unknown> = Object.create(null);
     copies.set(value, copy);
-    if (types.isRegExp(value)) copy[CONTENTS] = String(value);
+    const temporal = temporalClassOf(value);
+    if (temporal !== undefined) copy[CONTENTS] = [temporal.name, ...temporal.fieldsOf(value)];
+    else if (types.isRegExp(value)) copy[CONTENTS] = String(value);
     else if (!isState) copy[CONTENTS] = contentsOf(value, (element) => copyOf(element, false));
     const holdsState = isState || (value !== options && hasMethods(value));
     for (const [name, property] of Object.entries(value)) {

@@ -1,4 +1,5 @@
 /** Finds the end of an encoded value without decoding it. value-format.ts describes the bytes. */
+import { temporalClassAt } from './temporal-fields.ts';
 import * as format from './value-format.ts';
 
 /** The bytes that follow a tag, for the tags whose values have a fixed size. */
@@ -38,6 +39,8 @@ export function endOfValue(
     else if (FIXED_BYTES.has(head)) at += FIXED_BYTES.get(head)!;
     else if (head === format.LARGE_BIGINT || head === format.NEGATIVE_LARGE_BIGINT) values++;
     else if (head === format.REG_EXP) values += 2;
+    else if (head >= format.INSTANT && head <= format.DURATION)
+      values += temporalClassAt(head)!.fieldCount;
     else {
       if (head === format.BYTES) at++;
       let count = 0;

@@ -9,7 +9,7 @@
  *   REFERENCE the number of an earlier object in this value
  *   others    see the constants below
  *
- * Lists of property names, and objects of any class, are each numbered from 0 in order of appearance. These
+ * Lists of property names, and objects, are each numbered from 0 in order of appearance. These
  * numbers and all counts are unsigned LEB128: seven bits per byte, lowest first, with the high bit set if
  * more bytes follow. All other numbers are little-endian. The bytes depend only on the value, including the
  * order of its properties and which objects it repeats, and not on the thread or on what was encoded before.
@@ -54,6 +54,16 @@ export const BYTES = 22;
 export const REFERENCE = 23;
 /** The first byte of an encoding that contains a REFERENCE. Without it, the decoder numbers no objects. */
 export const WITH_REFERENCES = 24;
+/**
+ * The Temporal classes, since format 5. Their fields follow as values (temporal-fields.ts). Like primitives,
+ * these objects are written in full each time, and have no number.
+ */
+export const INSTANT = 25;
+export const PLAIN_DATE = 26;
+export const PLAIN_TIME = 27;
+export const PLAIN_DATE_TIME = 28;
+export const ZONED_DATE_TIME = 29;
+export const DURATION = 30;
 
 /**
  * The tags that hold a length or an integer in their low bits. Each maximum is also the mask of those bits.

@@ -2,7 +2,7 @@
 import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { repeatedIn } from './value-parts.ts';
+import { partsOf } from './value-parts.ts';
 
 const parts = suite('value-parts');
 
@@ -14,12 +14,12 @@ for (const [realm, builtIns] of [
     const [key, value, member] = [{ id: 'key' }, { id: 'value' }, { id: 'member' }];
     const map = new builtIns.Map([[key, value]]);
     const set = new builtIns.Set([member, { id: 'single' }]);
-    assert.equal([...repeatedIn([map, set, key, value, member])], [key, value, member]);
+    assert.equal([...partsOf([map, set, key, value, member]).repeated], [key, value, member]);
   });
 
   parts(`finds a Set of ${realm} that contains itself`, () => {
     const set = new builtIns.Set<unknown>();
-    assert.ok(repeatedIn(set.add(set)).has(set));
+    assert.ok(partsOf(set.add(set)).repeated.has(set));
   });
 }
 

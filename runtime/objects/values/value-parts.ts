@@ -1,27 +1,35 @@
-/** Finds shared objects within a value. */
+/** Finds shared objects and Temporal objects within a value. */
 import { types } from 'node:util';
+import { temporalClassNamed } from './temporal-fields.ts';
 import { classOf } from './value-class.ts';
 
-/** Returns the objects that occur more than once in the value, including objects that contain themselves. */
-export function repeatedIn(value: unknown): ReadonlySet<object> {
+export interface ValueParts {
+  /** The objects that occur more than once, including objects that contain themselves. */
+  readonly repeated: ReadonlySet<object>;
+  /** Whether there is a Temporal object. Like a primitive, it never counts as repeated. */
+  readonly hasTemporal: boolean;
+}
+
+export function partsOf(value: unknown): ValueParts {
   const seen = new Set<object>();
-  const repeated = new Set<object>();
+  const parts = { repeated: new Set<object>(), hasTemporal: false };
   const visit = (one: unknown): void => {
     if (typeof one !== 'object' || one === null) return;
-    if (seen.has(one)) repeated.add(one);
+    const found = classOf(one);
+    if (temporalClassNamed(found) !== undefined) parts.hasTemporal = true;
+    else if (seen.has(one)) parts.repeated.add(one);
     else {
       seen.add(one);
-      for (const inner of childrenOf(one)) visit(inner);
+      for (const inner of childrenOf(one, found)) visit(inner);
     }
   };
   visit(value);
-  return repeated;
+  return parts;
 }
 
-function childrenOf(value: object): Iterable<unknown> {
+function childrenOf(value: object, className: string | undefined): Iterable<unknown> {
+  if (className === 'Object' || className === 'Array') return Object.values(value);
   // Unlike instanceof, these checks also recognize the collections of another realm, such as a vm context.
   if (types.isMap(value)) return [...value].flat(1);
-  if (types.isSet(value)) return value;
-  const found = classOf(value);
-  return found === 'Object' || found === 'Array' ? Object.values(value) : [];
+  return types.isSet(value) ? value : [];
 }

@@ -4,7 +4,10 @@
  * sharing of equal fields between jobs, and export and import.
  */
 
+import { types } from 'node:util';
 import { checkDefined, checkInteger, checkKeys, invalid } from '../../../common/arguments.ts';
+import { timeOf } from '../../../common/dates.ts';
+import { isTemporal } from '../../../runtime/objects/values/value-class.ts';
 import { checkCron, checkTimeZone } from './job-cron.ts';
 import type { JobListOptions } from './job-types.ts';
 
@@ -22,6 +25,18 @@ export interface JobOptions {
    * @default `0`, or `everyMs` for a repeating job.
    */
   readonly delayMs?: number | undefined;
+  /**
+   * The time at which the job is due: a `Date`, a `Temporal.Instant` or a `Temporal.ZonedDateTime`, rounded
+   * up to a millisecond. A job whose time has passed is due at once. Excludes `delayMs` and `cron`. With
+   * `everyMs`, the job runs at this time and after each interval from it.
+   * @default The job is due after `delayMs`.
+   * @example
+   * ```js
+   * const mail = await tango.jobs('mail');
+   * await mail.add({ to: 'ann' }, { at: new Date('2040-01-31T09:00:00Z') });
+   * ```
+   */
+  readonly at?: Date | { readonly epochNanoseconds: bigint } | undefined;
   /**
    * An integer from -1000 to 1000. Among the due jobs, the highest priority runs first, so jobs with a low
    * priority can starve.
@@ -54,8 +69,8 @@ export interface JobOptions {
   readonly everyMs?: number | undefined;
   /**
    * Repeats the job on a cron schedule: five fields (minute, hour, day, month, weekday), six fields with the
-   * second first, or a name such as `@daily`. Requires a `key`, and excludes `everyMs` and `delayMs`. Missed
-   * runs are handled as for `everyMs`. Adding the same schedule again retains the next run.
+   * second first, or a name such as `@daily`. Requires a `key`, and excludes `everyMs`, `delayMs` and `at`.
+   * Missed runs are handled as for `everyMs`. Adding the same schedule again retains the next run.
    *
    * When daylight saving time skips 02:30, that run starts at 03:30. When 02:30 occurs twice, the job runs
    * the first time. A schedule that matches every hour runs in every hour that passes.
@@ -125,7 +140,9 @@ export interface JobLimit {
 export type FieldName = Exclude<keyof JobOptions, 'key'>;
 
 /** The fields of a job after validation. Only the three fields with a default are always present. */
-export interface JobFields extends Pick<JobOptions, FieldName> {
+export interface JobFields extends Pick<JobOptions, Exclude<FieldName, 'at'>> {
+  /** In milliseconds since 1970. */
+  readonly at?: number | undefined;
   readonly priority: number;
   readonly retries: number;
   readonly backoffMs: number;
@@ -173,6 +190,7 @@ const JOB_FIELDS: { readonly [Name in FieldName]: JobField<JobFields[Name]> } = 
   jitter: { default: undefined, check: checkFraction },
   cron: { default: undefined, check: checkCron },
   timeZone: { default: undefined, check: checkTimeZone },
+  at: { default: undefined, check: checkTime },
 };
 
 /** The fields in the order of the table, which is their order in checkpoints and exports. */
@@ -197,15 +215,17 @@ export function checkJob(options: JobOptions): CheckedOptions {
     const value = name === 'delayMs' ? zeroIfNegative(options[name]) : options[name];
     if (value !== undefined) {
       field.check(name, value);
-      checked[name] = value;
+      checked[name] = typeof value === 'object' ? msOf(value) : value;
     } else if (field.default !== undefined) checked[name] = field.default;
   }
-  const { everyMs, cron, timeZone } = checked;
+  const { everyMs, cron, timeZone, at, delayMs } = checked;
+  if (at !== undefined && delayMs !== undefined)
+    throw invalid('delayMs', delayMs, 'omitted if at is set');
   if ((everyMs ?? cron) !== undefined && key === undefined) {
     throw invalid('key', key, 'set for a repeating job');
   }
   if (cron !== undefined) {
-    for (const name of ['everyMs', 'delayMs'] as const) {
+    for (const name of ['everyMs', 'delayMs', 'at'] as const) {
       if (checked[name] !== undefined) throw invalid(name, checked[name], 'omitted if cron is set');
     }
   } else if (timeZone !== undefined)
@@ -234,6 +254,19 @@ export function checkKey(key: unknown): asserts key is string {
 function checkName(name: string, value: unknown): void {
   if (typeof value === 'string' && value !== '' && value.length <= KEY_LENGTH_MAX) return;
   throw invalid(name, value, `a string of 1 to ${KEY_LENGTH_MAX} characters`);
+}
+
+function checkTime(name: string, value: unknown): void {
+  if (typeof value === 'object' && value !== null && !Number.isNaN(msOf(value))) return;
+  throw invalid(name, value, 'a valid Date, a Temporal.Instant or a Temporal.ZonedDateTime');
+}
+
+/** Returns the milliseconds since 1970, rounded up so that no job runs early, or NaN for any other object. */
+function msOf(time: object): number {
+  if (types.isDate(time)) return timeOf(time);
+  if (!isTemporal(time, 'Instant', 'ZonedDateTime')) return Number.NaN;
+  const { epochNanoseconds, epochMilliseconds } = time as Temporal.Instant;
+  return epochMilliseconds + Number(epochNanoseconds % 1_000_000n !== 0n);
 }
 
 function checkFraction(name: string, value: unknown): void {

@@ -34,7 +34,7 @@ const [THREAD_A, THREAD_B, REMOTE] = [1, 2, 2 ** 16 + 1];
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
 
-function termsOf(options: JobOptions = {}): CheckedOptions {
+function termsOf(options: JobOptions = {}): Omit<CheckedOptions, 'at'> {
   return checkJob({ key: 'any', retries: 2, backoffMs: 100, ...options });
 }
 
@@ -620,7 +620,7 @@ table('apply and change feeds reject an unknown operation', () => {
 table('rejects an unknown element of a checkpoint', () => {
   const own = [1, 0, 0, 0, 0, undefined, 0];
   const job = ['a', 1, 0, undefined, undefined, undefined];
-  const fields = [0, 'group', 1, 1, 1, 1, '@daily', 'UTC'];
+  const fields = [0, 'group', 1, 1, 1, 1, '@daily', 'UTC', 1];
   const unknown = [
     null,
     [true],

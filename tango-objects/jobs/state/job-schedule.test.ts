@@ -315,4 +315,52 @@ test('adding, running and restoring the schedules of a group costs linear work',
   assert.ok(counter.insertions < 40 * count, `insertions=${counter.insertions}`);
 });
 
+test('a job is due at `at`, rounded up, and stays there if the clock is set back', () => {
+  const instant = Temporal.Instant.fromEpochMilliseconds(DAY).subtract({ nanoseconds: 999_999 });
+  for (const at of [new Date(DAY), instant, instant.toZonedDateTimeISO('Asia/Tokyo')]) {
+    for (const before of [undefined, { delayMs: YEAR }]) {
+      for (const everyMs of [undefined, HOUR]) {
+        const added = before === undefined ? new Jobs() : jobsWith(10 * HOUR, before);
+        added.add('a', 10 * HOUR, { at, everyMs });
+        for (const jobs of [added.restored(), added.imported(), added]) {
+          jobs.repair(HOUR);
+          jobs.add('a', HOUR, { at, everyMs });
+          assert.equal([jobs.firstDue(), jobs.runAll(DAY - 1), jobs.runAll(DAY)], [DAY, [], ['a']]);
+        }
+      }
+    }
+  }
+});
+
+test('a job whose `at` has passed is due at once, and one-off jobs share their terms', () => {
+  const jobs = jobsWith(DAY, { at: new Date(-1) });
+  jobs.add('b', DAY, { at: new Date(2 * DAY) });
+  assert.is(jobs.get('a')?.terms, jobs.get('b')?.terms);
+  assert.equal([jobs.imported().runAll(DAY), jobs.runAll(DAY)], [['a'], ['a']]);
+});
+
+test('a repeating job retains the phase of `at` when it is added again', () => {
+  const at = new Date(3 * HOUR);
+  let jobs = jobsWith(YEAR, { at, everyMs: DAY });
+  assert.equal([jobs.runAll(YEAR), jobs.firstDue()], [['a'], YEAR + 3 * HOUR]);
+  for (const options of [{ at, everyMs: DAY }, { everyMs: DAY }, { at, everyMs: DAY }]) {
+    jobs = jobs.imported();
+    jobs.add('a', YEAR + HOUR, options);
+    assert.is(jobs.firstDue(), YEAR + 3 * HOUR);
+  }
+  jobs.add('a', YEAR + HOUR, { at: new Date(YEAR + 5 * HOUR), everyMs: DAY });
+  assert.is(jobs.firstDue(), YEAR + 5 * HOUR);
+  jobs.add('a', YEAR + HOUR, { delayMs: HOUR, everyMs: DAY });
+  assert.is(jobs.firstDue(), YEAR + 2 * HOUR);
+});
+
+test('rejects an `at` that is not an exact time, or that comes with delayMs or cron', () => {
+  const fake = Object.create(Temporal.Instant.prototype);
+  for (const at of [DAY, '2026-01-31', new Date(Number.NaN), Temporal.Now.plainDateISO(), fake])
+    assert.throws(() => jobsWith(0, { at }), /at must be a valid Date/);
+  const at = new Date(DAY);
+  assert.throws(() => jobsWith(0, { at, delayMs: 0 }), /delayMs must be omitted if at is set/);
+  assert.throws(() => jobsWith(0, { at, cron: '@daily' }), /at must be omitted if cron is set/);
+});
+
 test.run();

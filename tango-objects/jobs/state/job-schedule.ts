@@ -30,17 +30,23 @@ export function submittedJob<T>(
   const [, , data, now] = operation;
   const terms = blankTerms();
   readFields(terms, SUBMIT_FIELDS, operation, SUBMIT_FIELDS_START);
-  const { delayMs: given, everyMs } = terms;
-  const dueAt = now + (given ?? everyMs ?? 0);
-  let delayMs: number | undefined;
-  if (everyMs !== undefined) {
-    // If the delay is omitted and the interval is unchanged, reuse the stored delay to retain the schedule.
-    const before = (current?.next ?? current)?.terms;
-    delayMs = given ?? (before?.everyMs === everyMs ? before.delayMs : undefined) ?? everyMs;
+  const { delayMs: given, everyMs, at } = terms;
+  const dueAt = at ?? now + (given ?? everyMs ?? 0);
+  if (everyMs === undefined) {
+    terms.delayMs = undefined;
+    // Without `at`, one-off jobs can share their terms.
+    if (at !== undefined) terms.at = undefined;
+  } else if (given === undefined && at === undefined) {
+    // If the start is omitted and the interval is unchanged, reuse the stored start to retain the schedule.
+    const latest = (current?.next ?? current)?.terms;
+    const before = latest?.everyMs === everyMs ? latest : undefined;
+    if (before?.at !== undefined) terms.at = before.at;
+    else terms.delayMs = before?.delayMs ?? everyMs;
   }
-  terms.delayMs = delayMs;
-  terms.isImmediate = !repeats(terms) && !given;
-  const timing = isTimed && !terms.isImmediate ? { setAt: now } : undefined;
+  terms.isImmediate = !repeats(terms) && !given && at === undefined;
+  // Without a timing, a job retains its due time if the clock is set back.
+  const isRelative = repeats(terms) || !!given;
+  const timing = isTimed && isRelative ? { setAt: now } : undefined;
   return { data: toStored(data), dueAt, terms, timing };
 }
 
@@ -98,7 +104,8 @@ function replaceWaitingJob<T>(
   const { data, terms, dueAt } = added;
   const { everyMs, delayMs = 0 } = terms;
   const replacedAt = (due: number, plannedAt = due): JobEntry<T> => {
-    const timing = added.timing ?? (job.timing && { setAt: now });
+    const isAbsolute = !repeats(terms) && due > now;
+    const timing = added.timing ?? (isAbsolute ? undefined : job.timing && { setAt: now });
     return { ...job, data, terms, dueAt: due, plannedAt, timing };
   };
   /** The pending run stays, but is no longer an extra run of the old schedule. */
@@ -117,7 +124,8 @@ function replaceWaitingJob<T>(
     // Only a clock that was ahead can have planned a run this far in the future. A job with a timing has
     // been moved already.
     const isUnmoved = everyMs !== undefined && !hasBegun && job.timing === undefined;
-    if (isUnmoved && job.dueAt > now + Math.max(everyMs, delayMs)) return replacedAt(now + everyMs);
+    const latestAt = Math.max(now + Math.max(everyMs ?? 0, delayMs), terms.at ?? now);
+    if (isUnmoved && job.dueAt > latestAt) return replacedAt(now + everyMs);
     // `dueAt` comes from the adding thread's clock, and may be an occurrence that has already run.
     return { ...job, data, terms, timing: job.timing ?? added.timing };
   }
@@ -218,11 +226,11 @@ function backoffOf({ attempt, terms }: JobEntry<unknown>, random = 0): number {
 }
 
 /**
- * Compares the cron schedule, or the interval and the delay. A job from format 1 has no stored delay, so any
+ * Compares the cron schedule, or the interval and the start. A job from format 1 has no stored delay, so any
  * delay matches.
  */
 function isSameSchedule(before: JobTerms, added: JobTerms): boolean {
-  if (before.cron !== added.cron) return false;
+  if (before.cron !== added.cron || before.at !== added.at) return false;
   if ((before.timeZone ?? DEFAULT_TIME_ZONE) !== (added.timeZone ?? DEFAULT_TIME_ZONE))
     return false;
   return before.everyMs === added.everyMs && (before.delayMs ?? added.delayMs) === added.delayMs;

@@ -36,6 +36,10 @@ const SAMPLES: Readonly<Record<FieldName, readonly [JobOptions, JobOptions]>> = 
     { cron: '@daily', timeZone: 'Asia/Tokyo' },
     { cron: '@daily', timeZone: 'Europe/Berlin' },
   ],
+  at: [
+    { everyMs: 5, at: new Date(1) },
+    { everyMs: 5, at: new Date(2) },
+  ],
 };
 const NOW = 100;
 
@@ -55,7 +59,7 @@ function storedValues(table: JobTable<string>, name: FieldName): unknown[] {
 
 for (const name of FIELD_NAMES) {
   const samples = SAMPLES[name];
-  const values = samples.map((options) => options[name]).sort();
+  const values = samples.map((options) => options[name]?.valueOf()).sort();
 
   terms(`jobs that differ only in ${name} retain their own values, also after a checkpoint`, () => {
     const table = tableWith(...samples);
@@ -73,7 +77,14 @@ for (const name of FIELD_NAMES) {
     await tango.checkpoint();
     const exported: unknown[] = [];
     for await (const text of tango.export()) exported.push(JSON.parse(text));
-    assert.equal(exported.slice(1, -1), [{ object: 'jobs', class: 'jobs', ...line }]);
+    assert.equal(exported.slice(1, -1), [
+      {
+        object: 'jobs',
+        class: 'jobs',
+        ...line,
+        ...(name === 'at' && { at: { $Date: new Date(1).toJSON() } }),
+      },
+    ]);
   });
 
   terms(`rejects an invalid ${name}`, () => {

@@ -2,7 +2,7 @@
 import { FIELD_NAMES, type FieldName, type JobFields } from './job-options.ts';
 
 export interface JobTerms extends JobFields {
-  /** The delay before the first run of a job with `everyMs`. Undefined for other jobs, and in format 1. */
+  /** The delay before the first run of a job with `everyMs` and without `at`. Undefined in format 1. */
   readonly delayMs: number | undefined;
   /** True for a one-off job without a delay. Its first attempt is due whatever the clock shows. */
   readonly isImmediate: boolean;

@@ -69,11 +69,12 @@ export function movedBack<T>(
     plannedAt: Math.min(plannedAt, planned),
     timing: { ...timing, setAt: now, original: { dueAt, plannedAt, setAt: timing.setAt } },
   });
-  const { everyMs } = job.terms;
+  const { everyMs, at } = job.terms;
   const waitMs = Math.max(0, dueAt - timing.setAt);
   const latestAt =
     everyMs === undefined ? now : plannedAt + Math.floor((now - plannedAt) / everyMs) * everyMs;
   if (!awaitsPlannedRun(job)) return movedTo(now + waitMs, latestAt);
+  if (at !== undefined && !timing.hasRun) return movedTo(dueAt);
   const occurrence = everyMs !== undefined && timing.hasRun ? latestAt + everyMs : nextAt;
   if (occurrence === undefined) return movedTo(now + waitMs);
   // If the clock went back by about one period or less, the occurrence is the run that has just happened.

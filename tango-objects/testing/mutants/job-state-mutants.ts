@@ -50,6 +50,24 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
     seenBy: [SCHEDULE, 'repeats no late run'],
   },
   {
+    what: 'a clock that is set back moves the first run of a repeating job before its `at`',
+    file: TIMING,
+    edits: [['at !== undefined && !timing.hasRun', 'false']],
+    seenBy: [SCHEDULE, 'stays there if the clock is set back'],
+  },
+  {
+    what: 'a job with `at` inherits the timing of the job that it replaces',
+    file: SCHEDULE,
+    edits: [['!repeats(terms) && due > now', 'false']],
+    seenBy: [SCHEDULE, 'stays there if the clock is set back'],
+  },
+  {
+    what: 'a changed `at` leaves the schedule unchanged',
+    file: SCHEDULE,
+    edits: [[' || before.at !== added.at', '']],
+    seenBy: [SCHEDULE, 'retains the phase'],
+  },
+  {
     what: 'format 2 is replayed with the rules of format 3',
     file: 'tango-objects/jobs/state/job-rules',
     edits: [['rulesOf(stored)', '{ ...rulesOf(stored), isTimed: true }']],
