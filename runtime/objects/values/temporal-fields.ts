@@ -57,7 +57,7 @@ export const TEMPORAL_CLASSES: readonly TemporalClass[] = [
     name: 'PlainDate',
     tag: format.PLAIN_DATE,
     fieldCount: 2,
-    fieldsOf: (date: Temporal.PlainDate) => dateFields(date),
+    fieldsOf: dateFields,
     create: ({ PlainDate }, [day, calendar]: [Day, Calendar]) =>
       new PlainDate(...partsOfDay(day), calendar ?? undefined),
   },
@@ -135,7 +135,8 @@ export function builtInTemporal(): typeof Temporal {
   throw new UnknownFormatError(`${text}: node=${process.version}; use a build from nodejs.org`);
 }
 
-function dateFields(date: Temporal.PlainDate | Temporal.PlainDateTime): [Day, Calendar] {
+/** Returns the fields of a PlainDate, by which it sorts. */
+export function dateFields(date: Temporal.PlainDate | Temporal.PlainDateTime): [Day, Calendar] {
   const { calendarId } = date;
   const { year, month, day } = calendarId === ISO ? date : date.withCalendar(ISO);
   return [year * 1e4 + month * 100 + day, calendarId === ISO ? null : calendarId];
