@@ -17,7 +17,9 @@ export function show(value: unknown): string {
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value === 'function') return 'a function';
   if (Array.isArray(value)) return `an array of ${value.length}`;
-  return typeof value === 'object' && value !== null ? 'an object' : String(value);
+  if (typeof value !== 'object' || value === null) return String(value);
+  const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  return tag.startsWith('Temporal.') ? `a ${tag}` : 'an object';
 }
 
 /** Creates the ERR_INVALID_ARGUMENT error "`name` must be `expected`". */

@@ -78,6 +78,7 @@ inLongRun(test)('a Node without Temporal reports the objects, and loses none', a
   assert.is(without(write, 'shell', directory).status, 0);
   for (const { status, stdout, stderr } of [
     without("[...await tango.sortedMap('times')]", 'shell', directory),
+    without("await (await tango.list('all')).delete(0)", 'shell', directory),
     without('', 'export', directory, join(root, 'all.jsonl')),
     without('', 'vacuum', directory),
     without('', 'recover', directory, join(root, 'recovered')),

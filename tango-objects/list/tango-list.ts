@@ -155,7 +155,8 @@ export class TangoList<T = unknown> extends SlicedObject<Operation<T>> {
 
   /**
    * Returns the index of the first element that equals `value`, or -1 if there is none. Values are compared
-   * by content, as by `util.isDeepStrictEqual`, except that the elements 0 and -0 are equal. O(n).
+   * by content, as by `util.isDeepStrictEqual`, except that the elements 0 and -0 are equal. Temporal
+   * objects are compared by their fields. O(n).
    *
    * @param fromIndex The index at which the search starts. A negative index counts from the end.
    */

@@ -82,6 +82,6 @@ function keyField(fields: Fields, name: string, mayBeBoolean = false): unknown {
   if (typeof key === 'string' || typeof key === 'number' || typeof key === 'bigint') return key;
   if (key instanceof Date || temporalClassOf(key) || (mayBeBoolean && typeof key === 'boolean'))
     return key;
-  const text = `the key must be a string, a number, a bigint or a date: ${name}=${show(key)}`;
-  throw inputError(text + pathRemedy(name, key));
+  const text = 'the key must be a string, a number, a bigint, a date or a Temporal object';
+  throw inputError(`${text}: ${name}=${show(key)}${pathRemedy(name, key)}`);
 }

@@ -28,8 +28,9 @@ export interface JobOptions {
   /**
    * The time at which the job is due: a `Date`, a `Temporal.Instant` or a `Temporal.ZonedDateTime`, rounded
    * up to a millisecond. A job whose time has passed is due at once. Excludes `delayMs` and `cron`. With
-   * `everyMs`, the job runs at this time and after each interval from it.
-   * @default The job is due after `delayMs`.
+   * `everyMs`, the job runs at this time and after each interval from it. To postpone a waiting job that
+   * does not repeat, delete it first, because {@link TangoJobs.add} retains the earlier due time.
+   * @default The job is due after `delayMs`. A repeating job with an unchanged interval retains its schedule.
    * @example
    * ```js
    * const mail = await tango.jobs('mail');
@@ -219,13 +220,15 @@ export function checkJob(options: JobOptions): CheckedOptions {
     } else if (field.default !== undefined) checked[name] = field.default;
   }
   const { everyMs, cron, timeZone, at, delayMs } = checked;
-  if (at !== undefined && delayMs !== undefined)
-    throw invalid('delayMs', delayMs, 'omitted if at is set');
+  if (at !== undefined && (delayMs ?? cron) !== undefined) {
+    const name = cron === undefined ? 'delayMs' : 'cron';
+    throw invalid(name, checked[name], 'omitted if at is set');
+  }
   if ((everyMs ?? cron) !== undefined && key === undefined) {
     throw invalid('key', key, 'set for a repeating job');
   }
   if (cron !== undefined) {
-    for (const name of ['everyMs', 'delayMs', 'at'] as const) {
+    for (const name of ['everyMs', 'delayMs'] as const) {
       if (checked[name] !== undefined) throw invalid(name, checked[name], 'omitted if cron is set');
     }
   } else if (timeZone !== undefined)

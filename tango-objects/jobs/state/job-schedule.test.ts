@@ -332,20 +332,36 @@ test('a job is due at `at`, rounded up, and stays there if the clock is set back
   }
 });
 
-test('a job whose `at` has passed is due at once, and one-off jobs share their terms', () => {
-  const jobs = jobsWith(DAY, { at: new Date(-1) });
-  jobs.add('b', DAY, { at: new Date(2 * DAY) });
-  assert.is(jobs.get('a')?.terms, jobs.get('b')?.terms);
-  assert.equal([jobs.imported().runAll(DAY), jobs.runAll(DAY)], [['a'], ['a']]);
+test('a job whose `at` has passed has no delay, and one-off jobs share their terms', () => {
+  const jobs = jobsWith(DAY, {});
+  jobs.add('b', DAY, { at: new Date(-1) });
+  for (const [key, at] of Object.entries({ c: 2 * DAY, d: 3 * DAY }))
+    jobs.add(key, DAY, { at: new Date(at) });
+  assert.is(jobs.get('c')?.terms, jobs.get('d')?.terms);
+  assert.equal([jobs.get('b')?.dueAt, jobs.runAll(0)], [DAY, ['a', 'b']]);
+});
+
+test('a job without a delay stays due if it is added again with `at`', () => {
+  const jobs = jobsWith(DAY, {});
+  jobs.add('a', DAY, { at: new Date(2 * DAY) });
+  assert.equal(jobs.restored().runAll(0), ['a']);
+});
+
+test('an extra run and a clock that is set back start no schedule before its `at`', () => {
+  const jobs = jobsWith(DAY, { at: new Date(2 * DAY), everyMs: HOUR });
+  jobs.apply([RUN_NOW, 'a', DAY]);
+  jobs.repair(HOUR);
+  assert.equal([jobs.runAll(HOUR), jobs.firstDue()], [['a'], 2 * DAY]);
 });
 
 test('a repeating job retains the phase of `at` when it is added again', () => {
   const at = new Date(3 * HOUR);
   let jobs = jobsWith(YEAR, { at, everyMs: DAY });
+  assert.is(jobs.firstDue(), YEAR - 21 * HOUR);
   assert.equal([jobs.runAll(YEAR), jobs.firstDue()], [['a'], YEAR + 3 * HOUR]);
-  for (const options of [{ at, everyMs: DAY }, { everyMs: DAY }, { at, everyMs: DAY }]) {
+  for (const start of [at, undefined, new Date(YEAR - 21 * HOUR), at]) {
     jobs = jobs.imported();
-    jobs.add('a', YEAR + HOUR, options);
+    jobs.add('a', YEAR + HOUR, { at: start, everyMs: DAY });
     assert.is(jobs.firstDue(), YEAR + 3 * HOUR);
   }
   jobs.add('a', YEAR + HOUR, { at: new Date(YEAR + 5 * HOUR), everyMs: DAY });
@@ -360,7 +376,7 @@ test('rejects an `at` that is not an exact time, or that comes with delayMs or c
     assert.throws(() => jobsWith(0, { at }), /at must be a valid Date/);
   const at = new Date(DAY);
   assert.throws(() => jobsWith(0, { at, delayMs: 0 }), /delayMs must be omitted if at is set/);
-  assert.throws(() => jobsWith(0, { at, cron: '@daily' }), /at must be omitted if cron is set/);
+  assert.throws(() => jobsWith(0, { at, cron: '@daily' }), /cron must be omitted if at is set/);
 });
 
 test.run();

@@ -4,7 +4,7 @@ import { DEFAULT_TIME_ZONE } from './job-cron.ts';
 import { awaitsPlannedRun, hasBegun, type JobEntry, type JobSpec } from './job-entry.ts';
 import { type Decisions, type NextAt, SUBMIT_FIELDS_START, type Submit } from './job-operation.ts';
 import { SUBMIT_FIELDS } from './job-options.ts';
-import { blankTerms, type JobTerms, readFields, repeats } from './job-terms.ts';
+import { blankTerms, type DraftTerms, type JobTerms, readFields, repeats } from './job-terms.ts';
 import { movedBack, restored, timed, timingAt } from './job-timing.ts';
 import type { JobSchedule } from './job-types.ts';
 
@@ -30,24 +30,54 @@ export function submittedJob<T>(
   const [, , data, now] = operation;
   const terms = blankTerms();
   readFields(terms, SUBMIT_FIELDS, operation, SUBMIT_FIELDS_START);
-  const { delayMs: given, everyMs, at } = terms;
-  const dueAt = at ?? now + (given ?? everyMs ?? 0);
-  if (everyMs === undefined) {
-    terms.delayMs = undefined;
-    // Without `at`, one-off jobs can share their terms.
-    if (at !== undefined) terms.at = undefined;
-  } else if (given === undefined && at === undefined) {
-    // If the start is omitted and the interval is unchanged, reuse the stored start to retain the schedule.
-    const latest = (current?.next ?? current)?.terms;
-    const before = latest?.everyMs === everyMs ? latest : undefined;
-    if (before?.at !== undefined) terms.at = before.at;
-    else terms.delayMs = before?.delayMs ?? everyMs;
-  }
-  terms.isImmediate = !repeats(terms) && !given && at === undefined;
+  const { everyMs } = terms;
+  const dueAt = firstDueAt(terms, now);
+  const isDelayed =
+    terms.at === undefined ? !!terms.delayMs : dueAt > now && !retainsImmediateRun(current, dueAt);
   // Without a timing, a job retains its due time if the clock is set back.
-  const isRelative = repeats(terms) || !!given;
+  const isRelative = repeats(terms) || (isDelayed && terms.at === undefined);
+  terms.isImmediate = !repeats(terms) && !isDelayed;
+  if (everyMs !== undefined) retainStart(terms, everyMs, (current?.next ?? current)?.terms, now);
+  else {
+    // One-off jobs can then share their terms.
+    terms.delayMs = undefined;
+    if (terms.at !== undefined) terms.at = undefined;
+  }
   const timing = isTimed && isRelative ? { setAt: now } : undefined;
   return { data: toStored(data), dueAt, terms, timing };
+}
+
+/** An `at` that has passed counts as now or, with an interval, as the latest run that has been missed. */
+function firstDueAt({ at, delayMs, everyMs }: JobTerms, now: number): number {
+  if (at === undefined) return now + (delayMs ?? everyMs ?? 0);
+  if (at >= now) return at;
+  return everyMs === undefined ? now : at + Math.floor((now - at) / everyMs) * everyMs;
+}
+
+/** Whether a one-off job at `dueAt` only replaces the data and options of a job that has no delay. */
+function retainsImmediateRun(job: JobEntry<unknown> | undefined, dueAt: number): boolean {
+  if (job === undefined || job.worker !== undefined || job.next !== undefined) return false;
+  return job.terms.isImmediate && job.timing === undefined && job.dueAt < dueAt;
+}
+
+/**
+ * Gives the terms of a repeating job the stored start, so that it retains its schedule. That applies if the
+ * interval is unchanged, and the start is omitted or is another past run of that schedule.
+ */
+function retainStart(
+  terms: DraftTerms,
+  everyMs: number,
+  stored: JobTerms | undefined,
+  now: number,
+): void {
+  const { at, delayMs }: Partial<JobTerms> = stored?.everyMs === everyMs ? stored : {};
+  if (terms.at !== undefined) {
+    const isPastRun = at !== undefined && Math.max(at, terms.at) <= now;
+    if (isPastRun && (terms.at - at) % everyMs === 0) terms.at = at;
+  } else if (terms.delayMs === undefined) {
+    if (at === undefined) terms.delayMs = delayMs ?? everyMs;
+    else terms.at = at;
+  }
 }
 
 /**

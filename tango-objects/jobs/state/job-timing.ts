@@ -71,11 +71,13 @@ export function movedBack<T>(
   });
   const { everyMs, at } = job.terms;
   const waitMs = Math.max(0, dueAt - timing.setAt);
+  // No occurrence precedes `at`.
+  const from = everyMs === undefined || at === undefined ? now : Math.max(now, at - everyMs);
   const latestAt =
-    everyMs === undefined ? now : plannedAt + Math.floor((now - plannedAt) / everyMs) * everyMs;
+    everyMs === undefined ? now : plannedAt + Math.floor((from - plannedAt) / everyMs) * everyMs;
   if (!awaitsPlannedRun(job)) return movedTo(now + waitMs, latestAt);
-  if (at !== undefined && !timing.hasRun) return movedTo(dueAt);
-  const occurrence = everyMs !== undefined && timing.hasRun ? latestAt + everyMs : nextAt;
+  const hasPhase = everyMs !== undefined && (timing.hasRun || at !== undefined);
+  const occurrence = hasPhase ? latestAt + everyMs : nextAt;
   if (occurrence === undefined) return movedTo(now + waitMs);
   // If the clock went back by about one period or less, the occurrence is the run that has just happened.
   const hasHappened = timing.hasRun && dueAt - occurrence <= 2 * waitMs;

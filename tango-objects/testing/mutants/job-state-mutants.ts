@@ -52,7 +52,7 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
   {
     what: 'a clock that is set back moves the first run of a repeating job before its `at`',
     file: TIMING,
-    edits: [['at !== undefined && !timing.hasRun', 'false']],
+    edits: [['Math.max(now, at - everyMs)', 'now']],
     seenBy: [SCHEDULE, 'stays there if the clock is set back'],
   },
   {
@@ -60,6 +60,18 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
     file: SCHEDULE,
     edits: [['!repeats(terms) && due > now', 'false']],
     seenBy: [SCHEDULE, 'stays there if the clock is set back'],
+  },
+  {
+    what: 'another past `at` of the same schedule repeats a run',
+    file: SCHEDULE,
+    edits: [['isPastRun &&', 'false &&']],
+    seenBy: [SCHEDULE, 'retains the phase'],
+  },
+  {
+    what: 'a job without a delay depends on the clock once it is added again with `at`',
+    file: SCHEDULE,
+    edits: [[' && !retainsImmediateRun(current, dueAt)', '']],
+    seenBy: [SCHEDULE, 'stays due'],
   },
   {
     what: 'a changed `at` leaves the schedule unchanged',

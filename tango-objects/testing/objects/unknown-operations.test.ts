@@ -18,7 +18,7 @@ import { Directory } from '../../../runtime/objects/hosting/directory.ts';
 import { decodeRecord, readBatch } from '../../../runtime/objects/records/record.ts';
 import { RecordReader } from '../../../runtime/objects/records/record-bytes.ts';
 import { decodeValue, encodeValue } from '../../../runtime/objects/values/value-codec.ts';
-import { codeOf } from '../../../shared-memory/testing/fixtures.ts';
+import { codeAndOutcomeOf, codeOf } from '../../../shared-memory/testing/fixtures.ts';
 import { TangoCounter } from '../../counter/tango-counter.ts';
 import { TangoLedgers } from '../../ledgers/tango-ledgers.ts';
 import { TangoList } from '../../list/tango-list.ts';
@@ -193,6 +193,17 @@ class LaterMap extends TangoObject {
     throw new Error('the checkpoint has a state that lacks the unknown operation');
   }
 }
+
+unknown('a view that has failed removes no element, because it could not return it', async () => {
+  const tango = await logs.open();
+  const queue = await tango.queue('queue');
+  await queue.push('retained');
+  logs.add(await attachScripted(tango.handle)).write(updateOf(FIRST_OBJECT_ID, [99]));
+  const tail = await tango.sync();
+  for (const shift of [() => queue.shift(), () => queue.shiftSync()])
+    assert.is(await codeAndOutcomeOf(shift), 'ERR_UNSUPPORTED not-applied');
+  assert.is(await tango.sync(), tail);
+});
 
 for (const isOpen of [true, false]) {
   const where = isOpen ? 'has the object open' : 'does not have the object open';
