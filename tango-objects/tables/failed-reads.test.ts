@@ -140,7 +140,7 @@ test('a lasting error disables no other object, and the map recovers without a c
     await map.set(400, textOf(400));
     throws(() => map.size, FAILED);
     await rejects(map.update(1, String), FAILED);
-    await rejects(map.touch(1, 86_400_000), { ...FAILED, outcome: 'unknown' });
+    await rejects(map.touch(1, 86_400_000), { ...FAILED, outcome: 'not-applied' });
     equal(await tango.transact(() => counter.addSync(1)), 1);
   }
   const {

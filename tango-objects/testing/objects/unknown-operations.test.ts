@@ -197,8 +197,11 @@ class LaterMap extends TangoObject {
 unknown('a view that has failed removes no element, because it could not return it', async () => {
   const tango = await logs.open();
   const queue = await tango.queue('queue');
-  await queue.push('retained');
-  logs.add(await attachScripted(tango.handle)).write(updateOf(FIRST_OBJECT_ID, [99]));
+  await queue.push('first', 'retained');
+  const scripted = logs.add(await attachScripted(tango.handle));
+  scripted.write(updateOf(FIRST_OBJECT_ID, [99]));
+  // The view fails only while it plays the log for this call.
+  assert.is(await codeAndOutcomeOf(() => queue.shiftSync()), 'ERR_UNSUPPORTED unknown');
   const tail = await tango.sync();
   for (const shift of [() => queue.shift(), () => queue.shiftSync()])
     assert.is(await codeAndOutcomeOf(shift), 'ERR_UNSUPPORTED not-applied');
